@@ -187,7 +187,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 	drawn := test.Schedule.Seed == 0 && os.Getenv(SeedVariable) == ""
 	test.Schedule.Seed = seed(t, test.Schedule.Seed)
 	if s := test.Schedule; s.Seed == 0 && len(s.Events) == 0 && s.End == 0 {
-		t.Fatalf("%s=0 cannot repeat a test without a Schedule, because the seed 0 stands for a random one; use another number",
+		t.Fatalf("%s=0 cannot repeat a test without a Schedule, because seed 0 means a random seed; use another number",
 			SeedVariable)
 	}
 	if virtual && seeds() < 1 {
@@ -228,7 +228,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 			t.Fatal(err)
 		}
 		test.Schedule = drawn.Schedule
-		t.Logf("the seed %d draws the run %q", test.Schedule.Seed, drawn.About)
+		t.Logf("seed %d selects the run %q", test.Schedule.Seed, drawn.About)
 	}
 
 	prepareBackend(t, &test)
@@ -250,7 +250,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 	}
 
 	if why := excused(result); searches && err == nil && why != "" {
-		result.Reason = fmt.Sprintf("no violation under the drawn faults, but %s; the report says %s: %s",
+		result.Reason = fmt.Sprintf("no violation under the random faults, but %s; the report says %s: %s",
 			why, result.Verdict, result.Reason)
 		result.Verdict = chaos.Pass
 		result.ExitCode = verdict.ExitPass
@@ -302,10 +302,10 @@ func explain(test chaos.Test, result chaos.Result, err error, timeout bool) stri
 		return c.Verdict == chaos.Pass || c.Verdict == verdict.Nothing
 	})
 	if len(open) == 1 && open[0].Name == leftBehind && !result.Interrupted {
-		text += "\nall other checks passed, including those of the data"
+		text += "\nall other checks passed, including the data checks"
 	}
 	if timeout {
-		text = "the -timeout of go test is too short for this test: " + text
+		text = "go test -timeout is too short for this test: " + text
 	}
 	if backend, ok := test.Backend.(bubbled); ok && result.Verdict == chaos.Unknown {
 		if mistake := backend.Explain(); mistake != nil {

@@ -62,9 +62,9 @@ func runChild(ctx context.Context, t *testing.T, out string, want chaos.Verdict,
 	switch {
 	case err != nil || c.failed:
 	case len(c.results) == 0:
-		err = errors.New("the test program has not run the test")
+		err = errors.New("the test binary did not run the test")
 	case !slices.ContainsFunc(c.results, func(r chaos.Result) bool { return r.Seed == seed }):
-		err = fmt.Errorf("the test has used another seed; with -seeds, a test must not change %s", SeedVariable)
+		err = fmt.Errorf("the test used a different seed; with -seeds, a test must not change %s", SeedVariable)
 	}
 	return c, err
 }
@@ -116,7 +116,7 @@ func (s *sightings) add(run child) (needless string) {
 		return run.out
 	}
 	s.names = append(s.names, novel.Names()...)
-	s.others = append(s.others, fmt.Sprintf("a run with the seed %d has another violation: %s\nreport: %s", run.seed, novel[0].Reason,
+	s.others = append(s.others, fmt.Sprintf("seed %d has a different violation: %s\nreport: %s", run.seed, novel[0].Reason,
 		filepath.Join(result.Dir, "report.html")))
 	return ""
 }

@@ -73,7 +73,7 @@ func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
 	if s.NotPromised, err = swarm.ParseExceptions(strings.Join(test.NotPromised, ",")); err != nil {
 		return nil, fmt.Errorf("%w: NotPromised: %w", control.ErrOption, err)
 	} else if slices.Contains(s.NotPromised, swarm.Availability) {
-		return nil, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
+		return nil, errors.New("NotPromised: a test cannot exclude availability; raise its limits in Bounds")
 	}
 
 	s.Load = schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate, AtLeader: test.AtLeader}.Or(test.Schedule.Load)
@@ -105,18 +105,18 @@ func isOnlyDeadlocked(result chaos.Result) bool {
 // done under the faults must have passed, and some of the faults must have tested it.
 func excused(result chaos.Result) (why string) {
 	if isOnlyDeadlocked(result) {
-		return "random faults met a change between two voters and one, after which a correct store may stop"
+		return "random faults coincided with a change between two voters and one, after which a correct store may stop"
 	}
 
 	// A search asks what clients see. A real process would be killed, and heavy faults leave a deadlock in the shutdown of many libraries.
 	if result.Backend == "virtual" && slices.Equal(failedChecks(result), []string{leftBehind}) {
 		result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool { return c.Name == leftBehind })
 		result.Verdict = chaos.Unknown
-		why = "a node did not return at the end"
+		why = "a node did not come back at the end"
 	} else if result.LimitReached > 0 {
 		why = fmt.Sprintf("the faults ended at the limit of %v", result.LimitReached)
 	} else {
-		why = "some faults were not verified, or met no client"
+		why = "some faults were not verified, or affected no client"
 	}
 
 	tested := func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }

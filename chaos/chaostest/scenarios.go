@@ -46,7 +46,7 @@ func Scenarios(t *testing.T, newTest func(t *testing.T) chaos.Test, names ...str
 	t.Cleanup(func() { // newTest may call t.Parallel
 		hasTested := slices.ContainsFunc(subtests, func(subtest *testing.T) bool { return !subtest.Skipped() })
 		if len(subtests) > 0 && !hasTested && !testing.Short() {
-			t.Error("each scenario was skipped, so nothing was tested; go test -v prints the reasons")
+			t.Error("every scenario was skipped, so nothing was tested; go test -v prints the reasons")
 		}
 	})
 }
@@ -64,7 +64,7 @@ func runScenario(t *testing.T, test chaos.Test, scenario scenarios.Scenario, unt
 
 	why := space.Unfit(scenario)
 	if why != "" {
-		untested(t, "not run: %s", why)
+		untested(t, "not covered: %s", why)
 	}
 
 	t.Log(scenario.Does)
@@ -73,7 +73,7 @@ func runScenario(t *testing.T, test chaos.Test, scenario scenarios.Scenario, unt
 	run(t, test, chaos.Pass, func(result chaos.Result) {
 		why, reached := scenario.Reached(test.Schedule.Load, result.Faults)
 		if !reached && (result.Verdict == chaos.Pass || swarm.Partly(result)) && !hasBrokenFault(result) {
-			untested(t, "no violation, but the situation did not arise with the seed %d: %s\nrun: %s", result.Seed, why, result.Dir)
+			untested(t, "inconclusive: no violation, but the situation did not occur with seed %d: %s\nrun: %s", result.Seed, why, result.Dir)
 		}
 	})
 }

@@ -116,7 +116,7 @@ func (s *search) String() string {
 		text += fmt.Sprintf(" (in %d of them, %s)", s.excused[why], why)
 	}
 	if s.unknown > 0 {
-		text += fmt.Sprintf(" and %d had the verdict UNKNOWN", s.unknown)
+		text += fmt.Sprintf(" and %d ended UNKNOWN", s.unknown)
 	}
 	return text
 }
@@ -180,7 +180,7 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 		result.Verdict = chaos.Fail
 		result.Interrupted = errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		result.Reason = fmt.Sprintf("the -timeout of go test ended the run before all %d seeds had run: %v in %v; "+
+		result.Reason = fmt.Sprintf("go test -timeout expired before all %d seeds had run: %v in %v; "+
 			"set a longer one, such as -timeout 2h, before -args", count, s, took)
 	case ctx.Err() != nil:
 		result.Reason = fmt.Sprintf("interrupted before all %d seeds had run: %v in %v", count, s, took)
@@ -197,7 +197,7 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 	}
 
 	if s.unknown > 0 && !s.failure.failed {
-		result.Reason += fmt.Sprintf("\nthe first seed with the verdict UNKNOWN is %d:\n%s", s.firstUnknown.seed, s.firstUnknown.output)
+		result.Reason += fmt.Sprintf("\nthe first UNKNOWN seed is %d:\n%s", s.firstUnknown.seed, s.firstUnknown.output)
 	} else if err := os.RemoveAll(s.firstUnknown.out); err != nil {
 		t.Error(err)
 	}
@@ -213,14 +213,14 @@ func (s *search) examine(ctx context.Context, t *testing.T) string {
 	failure := s.failure
 	violated, _ := failure.violated()
 	if len(violated) == 0 {
-		return "no smaller schedule: the lab shrinks only a run with the verdict FAIL"
+		return "no smaller schedule: the lab shrinks only failed runs"
 	}
 
 	repeated := 0
 	for range repetitions {
 		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, os.Getenv(ScheduleVariable))
 		if err = errors.Join(err, ctx.Err(), os.RemoveAll(s.seen.add(run))); err != nil {
-			return fmt.Sprintf("it is not known whether the seed repeats the failure: %v", err)
+			return fmt.Sprintf("cannot tell whether the seed reproduces the failure: %v", err)
 		}
 		if again, _ := run.violated(); violated.Recurs(again) {
 			repeated++
@@ -231,7 +231,7 @@ func (s *search) examine(ctx context.Context, t *testing.T) string {
 	if repeated < repetitions {
 		text = "the seed does not repeat its run: " + text + ". The violation in the report is real. " +
 			"The nodes depend on something that the seed does not control, " +
-			"such as math/rand/v2, crypto/rand, the order of a map, or a select with several ready cases"
+			"such as math/rand/v2, crypto/rand, map iteration order, or a select with several ready cases"
 	}
 	if repeated == 0 {
 		return text
@@ -293,7 +293,7 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 
 	what := "the smallest schedule that still fails"
 	if ctx.Err() != nil {
-		what = "the search was not finished; so far, " + what
+		what = "the search did not finish; so far, " + what
 	}
 	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, small.Loaded(), again(t, small.Schedule.Seed, path))
 }

@@ -75,10 +75,10 @@ func (w *watcher) watch(ctx context.Context, done <-chan struct{}) (why string) 
 		switch {
 		case why != "":
 		case computedTooLong || still >= waitingMax || ctx.Err() != nil:
-			why = fmt.Sprintf("for %v, a node has computed or waited for a system call. Each loop must wait for something, "+
+			why = fmt.Sprintf("for %v, a node has been computing or blocked in a system call. Every loop must block on something, "+
 				"and must return when its context ends:\n\n%s", still, some(busy, 3))
 		case still == noticeAfter:
-			fmt.Fprintf(os.Stderr, "virtual time has not advanced for %v; the lab waits for this code:\n\n%s\n\n", still, some(busy, 1))
+			fmt.Fprintf(os.Stderr, "virtual time has not advanced for %v; the lab is waiting for this code:\n\n%s\n\n", still, some(busy, 1))
 		}
 
 		// One look proves nothing: a goroutine also waits for a moment for the garbage collector, or for a lock of the log.
@@ -146,7 +146,7 @@ func standstill(stacks []string) string {
 
 	switch {
 	case len(connected) > 0:
-		return "a goroutine waits for a real socket, pipe or process. Connect with Node.Listen and Node.DialContext, also in libraries, " +
+		return "a goroutine is blocked on a real socket, pipe or process. Connect with Node.Listen and Node.DialContext, also in libraries, " +
 			"and use no http.DefaultClient:\n\n" + some(connected, 3)
 	case len(locked) > 0:
 		suspects := owners(locked, stacks)
@@ -155,12 +155,12 @@ func standstill(stacks []string) string {
 			advice = "A write blocks, because its connection is full. If the lock is in a library, such as net/rpc, " +
 				"raise virtual.Backend.Buffer, for example to 1 << 30. Otherwise, release the lock before the call"
 		}
-		return "a goroutine waits for a lock whose owner waits for the network or for time. " +
+		return "a goroutine is blocked on a lock whose owner is waiting for the network or a timer. " +
 			"The clock advances only while no goroutine waits for a lock (golang/go#77687). " + advice + ":\n\n" + some(locked, 1) +
 			"\n\nThe owner is probably one of these goroutines:\n\n" + some(suspects, 6)
 	case len(other) > 0:
-		return "a goroutine waits for something outside of the bubble, such as a channel that was made before the test began. " +
-			"Make it in the function of the node:\n\n" + some(other, 3)
+		return "a goroutine is blocked on something outside the bubble, such as a channel created before the test began. " +
+			"Create it in the node's function:\n\n" + some(other, 3)
 	}
 	return ""
 }

@@ -77,16 +77,16 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 	var unknown error
 	switch {
 	case stuck != "":
-		unknown = errors.New("virtual time stood still while the nodes shut down, so it is not known whether they end")
-		t.Logf("At the end of the run, virtual time stands still: %s", stuck)
+		unknown = errors.New("virtual time was stuck while the nodes shut down, so it is unknown whether they exit")
+		t.Logf("At the end of the run, virtual time is stuck: %s", stuck)
 	case len(left) > 0:
-		t.Logf("The function of a node has not returned, which fails the check %q, and a test with its own Schedule. "+
+		t.Logf("A node's function has not returned, which fails the check %q, and a test with its own Schedule. "+
 			"Either it does not close its servers and listeners when its context ends, "+
 			"or its shutdown waits for one of these goroutines forever:\n%s", leftBehind, waiting)
 	case waiting != "":
-		t.Logf("These goroutines of the nodes still wait, although their context has ended. "+
-			"They do not change the verdict, because they would end with a real process. "+
-			"Let them return when the context ends:\n%s", waiting)
+		t.Logf("These node goroutines are still blocked, although their context has ended. "+
+			"They do not change the verdict, because they would exit with a real process. "+
+			"Make them return when the context ends:\n%s", waiting)
 	}
 
 	if recorded != nil {
@@ -147,7 +147,7 @@ func inBubble(ctx context.Context, t *testing.T, seed uint64, again string,
 	case stuck == "" && remain:
 		waiting = some(w.stacks(), 10)
 	case stuck != "" && !dispensable.Load():
-		fmt.Fprintf(os.Stderr, "virtual time stands still: %s\n\nrepeat: %s\n", stuck, again)
+		fmt.Fprintf(os.Stderr, "virtual time is stuck: %s\n\nrepeat: %s\n", stuck, again)
 		os.Exit(1)
 	}
 	return waiting, stuck

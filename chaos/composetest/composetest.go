@@ -110,7 +110,7 @@ func (test Test) plan(temp string) (*launch.Plan, error) {
 		return nil, launch.FlagError(ownname.Command()+" run", err)
 	}
 	if flags.Set.NArg() > 0 {
-		return nil, fmt.Errorf("composetest: Flags has %q, which is no flag", flags.Set.Arg(0))
+		return nil, fmt.Errorf("composetest: Flags has %q, which is not a flag", flags.Set.Arg(0))
 	}
 	for _, name := range append([]string{"system"}, xraftlab.CommandOnly...) {
 		if flags.Set.Changed(name) {

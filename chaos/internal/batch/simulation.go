@@ -31,7 +31,7 @@ type Simulation struct {
 
 // Lines returns the title and the sequence of events of a failure, for the console.
 func (s *Simulation) Lines() []string {
-	return document.ConsoleLines(document.Say("title", s.Title), document.Lines{Label: "story", Lines: s.Story})
+	return document.ConsoleLines(document.Say("title", s.Title), document.Lines{Label: "events", Lines: s.Story})
 }
 
 func (s *Simulation) Write(path string) error {

@@ -90,7 +90,7 @@ func (p *Pool) put(r *resident) {
 func Serve(execute func(order string) error) error {
 	ask := Parent[receipt, string]()
 	if ask == nil {
-		return errors.New("no hunt has started this process")
+		return errors.New("this process was not started by a hunt")
 	}
 
 	var done receipt

@@ -18,7 +18,7 @@ const NewAddress Kind = "new-address"
 
 func init() {
 	Register(Type{
-		Kind: NewAddress, Does: "ends the process of a container, and starts it again with another IP address",
+		Kind: NewAddress, Does: "stops a container and restarts it with a different IP address",
 		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true, Uses: uses(control.Kill, control.ChangeAddresses),
 		New: func() Action { return &newAddress{} },
 	})
@@ -62,7 +62,7 @@ func (a *newAddress) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, after := a.before[node], a.after[node]
 		moved := len(before) > 0 && len(after) > 0 && !slices.Contains(after, before[0])
-		f.At(node, moved, "%s has not changed its address: it had %v, and has %v", node, before, after)
+		f.At(node, moved, "%s's address did not change: %v before, %v after", node, before, after)
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
 		if moved {
 			f.Say("%s moved from %s to %s", node, before[0], after[0])

@@ -21,15 +21,15 @@ var calls = []string{noCall, "write", "fsync", "rename"}
 
 // callParams let a crash or a power cut wait for a file system call.
 var callParams = []Param{
-	{Name: "before", Unit: Word, Default: noCall, Words: calls, Means: "end the node at this file system call, which has no effect"},
+	{Name: "before", Unit: Word, Default: noCall, Words: calls, Means: "kill the node just before this file system call takes effect"},
 	{Name: "after", Unit: Word, Default: noCall, Words: calls,
-		Means: "end the node at this file system call, which takes effect but does not return"},
+		Means: "kill the node after this file system call takes effect, but before it returns"},
 	{Name: "nth", Unit: Number, Default: "1", Min: "1", Max: "1000000",
-		Means: "with before or after: which of these calls, counted from the start of the fault"},
+		Means: "with before or after: which occurrence of the call, counted from the start of the fault"},
 	{Name: "file", Unit: Text, Default: anyFile,
-		Means: "with before or after: count only calls for files that match this pattern, such as *.wal or snap/*"},
+		Means: "with before or after: count only calls on files that match this pattern, such as *.wal or snap/*"},
 	{Name: "within", Unit: Duration, Default: "2s", Min: "1ms", Max: "20s",
-		Means: "with before or after: if the call does not come in this time, the node is ended anyway"},
+		Means: "with before or after: how long to wait for the call before killing the node anyway"},
 }
 
 // atCall reports whether the fault waits for a file system call.
@@ -64,7 +64,7 @@ func checkFiles(f Fault) error {
 
 func checkCall(f Fault) error {
 	if f.Word("before") != noCall && f.Word("after") != noCall {
-		return errors.New("give either before or after")
+		return errors.New("set either before or after, not both")
 	}
 	for _, name := range []string{"nth", "file", "within"} {
 		if f.Params[name] != "" && !f.atCall() {
@@ -110,12 +110,12 @@ func (s *callStop) verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		stops := s.after[node].Stops
 		if len(stops) != len(s.before[node].Stops)+1 {
-			f.Require(false, "the disk of %s did not wait for the call", node)
+			f.Require(false, "%s's disk did not wait for the call", node)
 		} else if last := stops[len(stops)-1]; last.File != "" {
 			reached = true
-			f.Say("%s was stopped %s %s number %d, of %s", node, when, call.Name, call.Nth, last.File)
+			f.Say("%s was killed %s %s #%d (%s)", node, when, call.Name, call.Nth, last.File)
 		} else {
-			f.Say("%s did not reach %s number %d: it made %s within %v, and was stopped then",
+			f.Say("%s did not reach %s #%d: it made %s within %v, and was then killed",
 				node, call.Name, call.Nth, humanize.Count(last.Calls, "such call"), call.Within)
 		}
 	}

@@ -72,16 +72,16 @@ func (b *bitFlip) Heal(ctx context.Context, i *Injection) error {
 func (b *bitFlip) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, after := b.before[node], b.after[node]
-		f.At(node, after.Flipped == before.Flipped+1, "no bit of %s was flipped", node)
+		f.At(node, after.Flipped == before.Flipped+1, "no bit was flipped on %s", node)
 		if len(after.Flips) > 0 {
 			last := after.Flips[len(after.Flips)-1]
-			f.Say("flipped bit %d of byte %d in the file %s of %s", last.Bit, last.Offset, last.File, node)
+			f.Say("flipped bit %d of byte %d in %s on %s", last.Bit, last.Offset, last.File, node)
 		}
 		if exit, refused := b.refused[node]; refused {
-			f.Require(exit != killedExit, "%s did not refuse to start: SIGKILL ended its process", node)
-			f.Say("%s refused to start with exit code %d and joined again as a new node", node, exit)
+			f.Require(exit != killedExit, "%s did not refuse to start: it was killed by SIGKILL", node)
+			f.Say("%s refused to start (exit code %d) and rejoined as a new node", node, exit)
 		} else {
-			f.Say("%s started with the changed log", node)
+			f.Say("%s started with the corrupted log", node)
 		}
 	}
 }

@@ -16,15 +16,15 @@ const Burst Kind = "burst"
 
 func init() {
 	Register(Type{
-		Kind: Burst, Does: "overloads an application with its load, which then goes on while the backlog must fall", Target: All,
+		Kind: Burst, Does: "overloads an application, then continues the normal load while the backlog must drain", Target: All,
 		Params: []Param{
 			{Name: "requests", Unit: Number, Default: strconv.Itoa(burst.Usual.Requests), Min: "4", Max: "3000",
-				Means: "the most requests of the overload; a slow application gets fewer"},
-			{Name: "clients", Unit: Number, Default: strconv.Itoa(burst.Usual.Clients), Min: "2", Max: "500", Means: "the most requests at once"},
+				Means: "maximum number of requests in the burst; a slow application gets fewer"},
+			{Name: "clients", Unit: Number, Default: strconv.Itoa(burst.Usual.Clients), Min: "2", Max: "500", Means: "maximum number of concurrent requests"},
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
-				return errors.New("the load decides which services get the requests, so name no target")
+				return errors.New("the load decides which services get the requests, so omit the target")
 			}
 			return nil
 		},
@@ -54,7 +54,7 @@ type overload struct{ result burst.Result }
 
 func (*overload) Apply(_ context.Context, i *Injection) error {
 	if _, ok := harness.Capability[burster](i.System); !ok {
-		return fmt.Errorf("only a run can execute the requests of an application: %w", harness.ErrUnsupported)
+		return fmt.Errorf("only a run can send an application's requests: %w", harness.ErrUnsupported)
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (o *overload) Verify(i *Injection, f *Findings) {
 	overlapped := o.result.AtOnce > 1
 	f.quiet = true
 	f.ofCluster(i.Nodes, overlapped)
-	f.Met(overlapped, "no two requests ran at once")
-	f.Met(o.result.Outcome != burst.LockedOut, "a rate limiter has locked the load out, so the lab cannot see a recovery")
+	f.Met(overlapped, "no requests ran concurrently")
+	f.Met(o.result.Outcome != burst.LockedOut, "a rate limiter blocked the load, so recovery cannot be observed")
 	f.Say("%s", o.result)
 }

@@ -28,16 +28,16 @@ func init() {
 		Impact: Impact{Nodes: Ended, Directs: true}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
 			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "its items: what happens under each leader, or actions such as kill:b"},
-			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},
+			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how many times to execute the plan"},
 			{Name: "removed", Unit: Word, Default: "returns", Words: []string{"returns", byNewNode},
-				Means: "whether a removed node is added again with its data, or an empty node takes its place; raftd always gets an empty one"},
+				Means: "whether a removed node rejoins with its data, or an empty node takes its place; raftd always gets an empty one"},
 			{Name: "clients", Unit: Word, Default: "directed", Words: []string{"directed", mixedClients},
 				Means: "whether the clients send only what the plan needs, or a third of them keeps working throughout"},
 			namesParam,
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
-				return fmt.Errorf("a plan chooses its nodes itself; leave out the target %s", f.Target)
+				return fmt.Errorf("a plan picks its own nodes; omit the target %s", f.Target)
 			}
 			_, err := parsePlan(f.Word("plan"))
 			return err
@@ -77,7 +77,7 @@ func usesOfPlan(f Fault, s harness.System) (all []control.Ability, lacking error
 	}
 
 	if plan.Needs(chain.Learners) && s != nil && !harness.Performs(s, harness.LearnerTask) {
-		lacking = fmt.Errorf("%s has no command learner (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
+		lacking = fmt.Errorf("%s has no learner command (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 	}
 	return all, lacking
 }
@@ -89,7 +89,7 @@ func (f Fault) lacksStatus(s harness.System) error {
 	if f.Kind != Chain || s == nil || inspects || mayInspect {
 		return nil
 	}
-	return fmt.Errorf("forcing a change of the leader needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
+	return fmt.Errorf("forcing a leader change requires a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
 }
 
 type chained struct {

@@ -32,10 +32,10 @@ func init() {
 		Kind: Add, Does: "adds new nodes to the cluster, and removes them again",
 		Impact: Impact{Members: Joins}, Uses: usesMembers, Timeout: changeTimeout, Target: All, Draws: []string{"add all"},
 		Params: []Param{{Name: "count", Unit: Number, Default: "1", Min: "1", Max: "10",
-			Means: "number of new nodes, added one after the other"}},
+			Means: "number of new nodes, added one at a time"}},
 		Check: func(f Fault) error {
 			if f.Target != All {
-				return fmt.Errorf("the lab names each new node itself; write add count=1 instead of add %s", f.Target)
+				return fmt.Errorf("the lab names new nodes itself; write add count=1 instead of add %s", f.Target)
 			}
 			return nil
 		},
@@ -43,7 +43,7 @@ func init() {
 	})
 
 	Register(Type{
-		Kind: Remove, Does: "removes nodes from the cluster while they run; new nodes take their place",
+		Kind: Remove, Does: "removes running nodes from the cluster; new nodes take their place",
 		Impact: Impact{Nodes: Removed, Members: Leaves}, Uses: usesMembers, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"remove follower", "remove leader"},
 		New:   func() Action { return &churn{} },
@@ -70,7 +70,7 @@ func usesMembers(f Fault, s harness.System) ([]control.Ability, error) {
 	}
 	for _, t := range tasks {
 		if !harness.Performs(s, t) {
-			return abilities, fmt.Errorf("%s has no %s: it lacks the command %s (in Go, a task of harness.Administrator): %w",
+			return abilities, fmt.Errorf("%s has no %s: it lacks the %s command (in Go, a task of harness.Administrator): %w",
 				s.Name(), changesMembers, t, harness.ErrUnsupported)
 		}
 	}
@@ -248,9 +248,9 @@ func (c *churn) Verify(i *Injection, f *Findings) {
 		change.say(f)
 	}
 
-	f.Require(len(c.steps) == 0, "the change of the members is not complete")
+	f.Require(len(c.steps) == 0, "the membership change did not complete")
 	f.Require(i.Seen.Behind == "", "%s", i.Seen.Behind)
-	f.Require(changed, "the command member showed no change")
+	f.Require(changed, "the member command showed no change")
 	f.ofCluster(i.Nodes, changed && len(c.steps) == 0)
 	c.ids.requireTargets(i, f)
 }
@@ -264,7 +264,7 @@ func (c *memberChange) say(f *Findings) {
 	case joined:
 		f.Say("%s joined with no data according to %s", c.Node, c.Witness)
 	case c.id != "":
-		f.Say("%s with id %s left the cluster", c.Node, c.id)
+		f.Say("%s (id %s) left the cluster", c.Node, c.id)
 	default:
 		f.Say("%s left according to %s", c.Node, c.Witness)
 	}

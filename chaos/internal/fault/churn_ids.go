@@ -77,7 +77,7 @@ func hasID(c harness.Configuration, id string) bool {
 // agreed waits until a majority of the voters reports a committed configuration that fits. `what` describes it for the error.
 func agreed(ctx context.Context, i *Injection, what string, fits func(harness.Configuration) bool) (newest harness.Configuration, err error) {
 	silent := 0
-	err = poll(ctx, "no majority has reported "+what, func() (bool, error) {
+	err = poll(ctx, "no majority reported "+what, func() (bool, error) {
 		reported, failed := i.operator().Configurations(ctx)
 		if ctx.Err() == nil {
 			silent = len(failed)
@@ -95,7 +95,7 @@ func agreed(ctx context.Context, i *Injection, what string, fits func(harness.Co
 		return false, nil
 	})
 	if err != nil {
-		err = fmt.Errorf("%w: %d nodes did not answer; the latest configuration of a majority is %s", err, silent, newest)
+		err = fmt.Errorf("%w: %d nodes did not respond; the latest configuration of a majority is %s", err, silent, newest)
 	}
 	return newest, err
 }

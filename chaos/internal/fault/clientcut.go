@@ -14,7 +14,7 @@ const ClientCut Kind = "client-cut"
 
 func init() {
 	Register(Type{
-		Kind: ClientCut, Does: "cuts the targets off from all clients, but not from other nodes",
+		Kind: ClientCut, Does: "isolates the targets from all clients, but not from other nodes",
 		Impact: Impact{Clients: true},
 		Draws:  []string{"client-cut leader", "client-cut follower"},
 		New:    func() Action { return &clientCut{} },
@@ -36,7 +36,7 @@ func (c *clientCut) Apply(ctx context.Context, i *Injection) (err error) {
 		return err
 	}
 	if i.Front == nil {
-		return fmt.Errorf("clients connect to the nodes without the proxy of the lab: %w", harness.ErrUnsupported)
+		return fmt.Errorf("clients connect to the nodes without the lab's proxy: %w", harness.ErrUnsupported)
 	}
 	c.cut, err = i.Front.CutClients(ctx, i.Nodes)
 	return err
@@ -46,11 +46,11 @@ func (c *clientCut) Verify(i *Injection, f *Findings) {
 	var total uint64
 	for _, node := range i.Nodes {
 		asked, held := c.dropped[control.Link{From: control.ClientSide, To: node}]
-		f.Require(held, "clients were not cut off from %s", node)
+		f.Require(held, "%s was not isolated from clients", node)
 		f.MetAt(node, asked > 0, "no client sent a request to %s during the fault", node)
 		total += asked + c.dropped[control.Link{From: node, To: control.ClientSide}]
 	}
-	f.Require(len(c.left) == 0, "clients are still cut off from a node after the heal")
+	f.Require(len(c.left) == 0, "a node is still isolated from clients after the heal")
 	f.Dropped(total)
-	f.Say("the proxy held back %s chunks of data to or from clients", humanize.Thousands(total))
+	f.Say("the proxy held back %s chunks of client traffic", humanize.Thousands(total))
 }

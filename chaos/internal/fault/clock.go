@@ -36,7 +36,7 @@ func init() {
 				if _, ok := clockOf(s); ok || s == nil {
 					return nil, nil
 				}
-				return nil, fmt.Errorf("%s has no clock that the lab can change (harness.Clocker): %w; try the fault clock-skew instead",
+				return nil, fmt.Errorf("%s has no clock that the lab can change (harness.Clocker): %w; try clock-skew instead",
 					s.Name(), harness.ErrUnsupported)
 			},
 			New: func() Action { return &changedClock{} },
@@ -45,7 +45,7 @@ func init() {
 			t.Uses, t.New = skewsClock, func() Action { return &skewedClock{} }
 			t.Timeout = clockAgentTimeout
 			t.Params = append(t.Params, Param{Name: "by", Unit: Signed, Default: "0s", Min: "0s", Max: "1h",
-				Means: "the difference in whole seconds, in place of a random one; a negative value sets the clock back"})
+				Means: "a fixed offset in whole seconds, instead of a random one; a negative value sets the clock back"})
 		}
 
 		t.Impact.Timers = k != ClockSkew
@@ -58,11 +58,11 @@ func init() {
 	clocks(ClockJump, "sets the clock forward or back, so that timeouts expire early or late",
 		Param{Name: "by", Unit: Signed, Default: "-3s", Min: clockStepMin.String(), Max: "1h",
 			Means: "size of the jump; a negative value sets the clock back"}, nil)
-	clocks(ClockSkew, "sets the clock wrong by a random or given amount; timeouts do not change",
+	clocks(ClockSkew, "offsets the clock by a random or given amount; timeouts do not change",
 		Param{Name: "up-to", Unit: Duration, Default: "5s", Min: clockStepMin.String(), Max: "1h",
-			Means: "largest difference from the correct time, ahead or behind"}, checkSkew)
+			Means: "maximum offset from the correct time, in either direction"}, checkSkew)
 	clocks(ClockRate, "makes the clock run fast or slow, which also changes heartbeats and timeouts",
-		Param{Name: "rate", Unit: Ratio, Default: "3", Min: "0.01", Max: "100", Means: "seconds on this clock for each real second"},
+		Param{Name: "rate", Unit: Ratio, Default: "3", Min: "0.01", Max: "100", Means: "seconds on this clock per real second"},
 		func(f Fault) error {
 			if r := f.Value("rate"); math.Abs(r-1) < 0.2 {
 				return fmt.Errorf("rate=%v must differ from 1 by at least 0.2, so that it can be measured", r)
@@ -178,14 +178,14 @@ func (b *changedClock) read(ctx context.Context, i *Injection) (map[string]harne
 // before and after the change. The ticks show whether the node uses the changed clock.
 func (b *changedClock) Verify(i *Injection, f *Findings) {
 	if b.unreached {
-		f.MetAt(i.Nodes[0], false, "%s did not answer", i.Nodes[0])
+		f.MetAt(i.Nodes[0], false, "%s did not respond", i.Nodes[0])
 		return
 	}
 
 	f.Require(len(b.changes) > 0, "no clock was changed")
 	for _, node := range i.Nodes {
 		change, changed := b.changes[node]
-		f.At(node, changed, "the clock of %s was not changed", node)
+		f.At(node, changed, "%s's clock was not changed", node)
 		if changed {
 			b.verify(f, node, change)
 		}
@@ -199,7 +199,7 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 	for n, r := range []harness.ClockReading{before, changed, during, reset, after} {
 		when := []string{"before the fault", "after the change", "during the fault", "after the heal", "again after the heal"}[n]
 		if !r.At.After(last) || r.TickEvery <= 0 {
-			f.Require(false, "the clock of %s was not read %s", node, when)
+			f.Require(false, "%s's clock was not read %s", node, when)
 			return
 		}
 		last = r.At
@@ -211,13 +211,13 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 			want = change.Jump + change.Offset
 		}
 		if !wrong || change.Rate == 0 {
-			f.Require((r.Off()-want).Abs() <= allowed, "%s the clock of %s was off by %v, not by %v (± %v)",
+			f.Require((r.Off()-want).Abs() <= allowed, "%s %s's clock was off by %v, not by %v (± %v)",
 				when, node, round(r.Off()), want, round(allowed))
 		}
 	}
 
 	if rate, ok := clockRate(reset, after); ok {
-		f.Require(rate > 0.5 && rate < 1.5, "after the heal, the clock of %s ran at %.2f times the real speed", node, rate)
+		f.Require(rate > 0.5 && rate < 1.5, "after the heal, %s's clock ran at %.2f times real speed", node, rate)
 	}
 	f.Met(after.Ticks > reset.Ticks, "%s had no ticks after the heal", node)
 
@@ -245,7 +245,7 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 			node, round(acted), round(lasted), -change.Jump)
 	}
 
-	f.Say("the clock of %s was off by %v, and by %v after the heal; the node counted ticks for %v in %v of real time",
+	f.Say("%s's clock was off by %v, and by %v after the heal; the node counted ticks for %v in %v of real time",
 		node, round(changed.Off()), round(after.Off()), round(acted), round(lasted))
 }
 
@@ -253,16 +253,16 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 func verifyRate(f *Findings, node string, want float64, changed, during harness.ClockReading) {
 	rate, ok := clockRate(changed, during)
 	if !ok {
-		f.Met(false, "the fault was too short to measure the speed of the clock of %s", node)
+		f.Met(false, "the fault was too short to measure the speed of %s's clock", node)
 		return
 	}
-	f.Require(rate > want*0.8 && rate < want*1.25, "the clock of %s ran at %.2f times the real speed, not at %.2f", node, rate, want)
+	f.Require(rate > want*0.8 && rate < want*1.25, "%s's clock ran at %.2f times real speed, not at %.2f", node, rate, want)
 
 	acted := float64(ticked(changed, during)) / float64(during.At.Sub(changed.At))
 	tickedFaster := want > 1 && acted > 1+(want-1)/4
 	tickedSlower := want < 1 && acted < (1+want)/2
-	f.Met(tickedFaster || tickedSlower, "%s ticked at %.2f times the real speed, not at about %.2f", node, acted, want)
-	f.Say("the clock of %s ran at %.2f times the real speed, and the node ticked at %.2f times", node, rate, acted)
+	f.Met(tickedFaster || tickedSlower, "%s ticked at %.2f times real speed, not at about %.2f", node, acted, want)
+	f.Say("%s's clock ran at %.2f times real speed, and the node ticked at %.2f times", node, rate, acted)
 }
 
 // clockRate returns the rate of the clock between two readings. ok is false if the readings are too close together to measure a

@@ -38,12 +38,12 @@ const (
 
 func init() {
 	Register(Type{
-		Kind: Command, Does: "repeats a command of an administrator, such as compact", Target: One,
+		Kind: Command, Does: "repeats an admin command, such as compact", Target: One,
 		// A command may block a node that still sends heartbeats, as etcd's defragmentation does.
 		Impact: Impact{SlowClients: always}, Uses: usesCommand, Timeout: commandMax + ProbeTimeout,
 		Params: []Param{{Name: "name", Unit: Text, Default: allCommands,
 			Means: "a command that the system offers, or `all` of them in turn"},
-			{Name: "pause", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1h", Means: "time between two executions at one node"}},
+			{Name: "pause", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1h", Means: "interval between executions on the same node"}},
 		Draws: []string{"command leader", "command follower", "command all"},
 		New:   func() Action { return &command{} },
 	})
@@ -194,7 +194,7 @@ func (c *command) Heal(ctx context.Context, _ *Injection) error {
 	case <-c.ended:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("a command did not end: %w", context.Cause(ctx))
+		return fmt.Errorf("a command did not finish: %w", context.Cause(ctx))
 	}
 }
 
@@ -240,9 +240,9 @@ func (c *command) Verify(i *Injection, f *Findings) {
 		switch {
 		case skips && !done:
 			f.look(node, false)
-			f.unmet = append(f.unmet, "the status of "+node+" showed no new snapshot")
+			f.unmet = append(f.unmet, node+" reported no new snapshot")
 		case succeeded:
-			f.MetAt(node, done, "no command succeeded at %s", node)
+			f.MetAt(node, done, "no command succeeded on %s", node)
 		}
 	}
 }

@@ -12,7 +12,7 @@ const CPU Kind = "cpu"
 
 func init() {
 	Register(Type{
-		Kind: CPU, Does: "limits the CPU time of the node; containers only, but not on Kubernetes",
+		Kind: CPU, Does: "limits the node's CPU time; containers only, but not on Kubernetes",
 		Uses: uses(control.LimitCPU),
 		Params: []Param{{Name: "cpus", Unit: Ratio, Default: "0.02", Min: "0.01", Max: "16",
 			Means: "number of CPUs that the node may use"}},
@@ -50,6 +50,6 @@ func (*cpu) Heal(ctx context.Context, i *Injection) error {
 func (c *cpu) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		f.MetAt(node, c.during[node] > c.before[node], "the kernel never throttled %s, because it stayed below its CPU limit", node)
-		f.Say("the kernel throttled %s %d times, because it had used up its CPU time", node, c.during[node]-c.before[node])
+		f.Say("the kernel throttled %s %d times at its CPU limit", node, c.during[node]-c.before[node])
 	}
 }

@@ -23,11 +23,11 @@ const (
 
 // ifParam is for the run, which decides when a fault begins.
 var ifParam = Param{Name: "if", Unit: Word, Default: "due", Words: []string{"due", "recovered"},
-	Means: "recovered: skip the fault unless all nodes run and catch up in time, so that it repairs none"}
+	Means: "recovered: skip the fault unless all nodes are running and catch up in time, so that it cannot mask a stuck node"}
 
 func init() {
 	Register(Type{
-		Kind: Crash, Does: "kills the process, and starts it again with its data; kill is another name for it",
+		Kind: Crash, Does: "kills the process and restarts it with its data",
 		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true,
 		Params: append([]Param{signalParam, ifParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
 			Means: "snapshot: kill the node while it takes a snapshot"}}, callParams...),
@@ -36,7 +36,7 @@ func init() {
 				return errors.New("during=snapshot needs signal=KILL: after SIGTERM a node may complete its snapshot")
 			}
 			if f.atCall() && (f.Word("during") == "snapshot" || f.Word("signal") == "TERM") {
-				return errors.New("before and after go neither with signal=TERM nor with during=snapshot")
+				return errors.New("before and after cannot be combined with signal=TERM or during=snapshot")
 			}
 			return checkCall(f)
 		},
@@ -55,7 +55,7 @@ func init() {
 	})
 
 	Register(Type{
-		Kind: Rolling, Does: "restarts nodes one at a time, and waits until each node is ready",
+		Kind: Rolling, Does: "restarts nodes one at a time, waiting for each to be ready",
 		Impact: Impact{Nodes: Restarting}, Uses: uses(control.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam, ifParam},
 		New: func() Action { return &rolling{} },
 	})
@@ -146,12 +146,12 @@ func startIfEnded(ctx context.Context, i *Injection, node string) error {
 func (c *crash) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
-		f.At(node, during.State == harness.Exited, "%s had not ended during the fault", node)
+		f.At(node, during.State == harness.Exited, "%s did not exit during the fault", node)
 		if during.State == harness.Exited {
 			i.verifyExit(f, node, during.Exit)
 		}
 		i.verifyRestart(f, node)
-		f.Say("%s ended with exit code %d", node, during.Exit)
+		f.Say("%s exited with code %d", node, during.Exit)
 		f.identify(", %s", succession(before, after))
 	}
 	if i.Fault.atCall() {
@@ -162,8 +162,8 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 	}
 	for _, node := range i.Nodes {
 		before, unanswered := c.died[node]
-		f.Require(unanswered, "%s had completed every requested snapshot when it ended", node)
-		f.Say("%s ended %v after a request for a snapshot that it did not complete", node, humanize.Duration(before))
+		f.Require(unanswered, "%s had completed every requested snapshot when it exited", node)
+		f.Say("%s exited %v into a snapshot that it did not complete", node, humanize.Duration(before))
 	}
 }
 
@@ -256,7 +256,7 @@ func (r *rolling) Verify(i *Injection, f *Findings) {
 		ended, reached := r.ended[node]
 		f.At(node, reached, "%s was not restarted in time", node)
 		if reached {
-			f.Require(ended.State == harness.Exited, "%s had not ended, so not by SIG%s", node, i.Fault.Word("signal"))
+			f.Require(ended.State == harness.Exited, "%s did not exit on SIG%s", node, i.Fault.Word("signal"))
 			i.verifyExit(f, node, ended.Exit)
 		}
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)

@@ -22,7 +22,7 @@ const (
 )
 
 var fileParam = Param{Name: "file", Unit: Text, Default: anyFile,
-	Means: "damage one of the files that match this pattern, such as *.wal or snap/db"}
+	Means: "corrupt one of the files that match this pattern, such as *.wal or snap/db"}
 
 // registerDamage registers the faults that damage files.
 func registerDamage() {
@@ -34,8 +34,8 @@ func registerDamage() {
 
 	register(Type{
 		Kind: BitFlip,
-		Does: "flips one bit in a file of a stopped node; " +
-			"a node that refuses to start gets its data back, or joins again as a new node",
+		Does: "flips one bit in a file on a stopped node; " +
+			"a node that refuses to start gets its data back, or rejoins as a new node",
 		Impact: Impact{Nodes: Ended, Members: Rejoins}, Params: []Param{fileParam}, Draws: []string{"bit-flip follower"},
 		Uses: func(f Fault, s harness.System) ([]control.Ability, error) {
 			if f.files() == "" && (s == nil || hasMembership(s)) {
@@ -47,22 +47,22 @@ func registerDamage() {
 	})
 
 	register(Type{
-		Kind: CutTail, Does: "removes the end of a file of a stopped node; a node that refuses to start gets its data back",
+		Kind: CutTail, Does: "truncates a file on a stopped node; a node that refuses to start gets its data back",
 		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(control.DamageFiles),
 		Draws: []string{"cut-tail follower", "cut-tail leader"},
 		Params: []Param{fileParam, {Name: "up-to", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
-			Means: "the largest number of bytes to remove"}},
+			Means: "maximum number of bytes to remove"}},
 		New: func() Action { return &damage{} },
 	})
 
 	register(Type{
-		Kind: OldCopy, Does: "replaces the files of a stopped node by an older copy; a node that refuses to start gets its data back",
+		Kind: OldCopy, Does: "replaces a stopped node's files with an older copy; a node that refuses to start gets its data back",
 		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(control.DamageFiles),
 		Draws: []string{"old-copy follower", "old-copy leader", "old-copy follower file=*"},
 		Params: []Param{{Name: "file", Unit: Text, Default: "all",
 			Means: "replace only one of the changed files that match this pattern, such as * or *.wal"},
 			{Name: "age", Unit: Duration, Default: "1s", Min: "1ms", Max: "20s",
-				Means: "how long the node runs on after the copy was made"}},
+				Means: "how long the node keeps running after the copy is taken"}},
 		New: func() Action { return &damage{} },
 	})
 }
@@ -204,7 +204,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		case err != nil:
 			return err
 		case p.State == harness.Exited:
-			d.refused[node] = fmt.Sprintf("ended with exit code %d", p.Exit)
+			d.refused[node] = fmt.Sprintf("exited with code %d", p.Exit)
 		case !first:
 			return nil
 		default:
@@ -293,32 +293,32 @@ func (d *damage) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		done := d.done(d.damaged, node)
 		after := d.done(d.after, node)
-		f.At(node, len(done.Files) > 0, "no file of %s was damaged: none that matches file=%s has content%s",
+		f.At(node, len(done.Files) > 0, "no file on %s was damaged: none that matches file=%s has content%s",
 			node, i.Fault.Word("file"), map[Kind]string{OldCopy: " that has changed"}[i.Fault.Kind])
 
 		switch {
 		case len(done.Files) == 0:
 			continue
 		case i.Fault.Kind == BitFlip:
-			f.sayHarm("flipped bit %d of byte %d in the file %s of %s", done.Bit, done.Offset, done.Files[0], node)
+			f.sayHarm("flipped bit %d of byte %d in %s on %s", done.Bit, done.Offset, done.Files[0], node)
 		case i.Fault.Kind == CutTail:
-			f.sayHarm("cut the last %s off the file %s of %s", humanize.Count(int(done.Bytes), "byte"), done.Files[0], node)
+			f.sayHarm("truncated the last %s of %s on %s", humanize.Count(int(done.Bytes), "byte"), done.Files[0], node)
 		case len(done.Files) == 1:
-			f.sayHarm("set the file %s of %s back by %v", done.Files[0], node, i.Fault.Duration("age"))
+			f.sayHarm("rolled back %s on %s by %v", done.Files[0], node, i.Fault.Duration("age"))
 		default:
-			f.sayHarm("set %s of %s back by %v, such as %s",
+			f.sayHarm("rolled back %s on %s by %v, such as %s",
 				humanize.Count(len(done.Files), "file"), node, i.Fault.Duration("age"), done.Files[0])
 		}
 
 		how, refused := d.refused[node]
-		f.Require(!refused || after.BitRepaired || after.AllRestored, "the files of %s were not repaired", node)
+		f.Require(!refused || after.BitRepaired || after.AllRestored, "%s's files were not repaired", node)
 		if refused {
-			f.sayHarm("%s refused the damage and %s", node, how)
+			f.sayHarm("%s rejected the damaged files and %s", node, how)
 		} else {
-			f.sayHarm("%s started with the damage", node)
+			f.sayHarm("%s started with the damaged files", node)
 		}
 		if after.AllRestored {
-			f.Say("the lab put back all its files as they were before")
+			f.Say("the lab restored all its files")
 		} else if after.BitRepaired {
 			f.Say("the lab repaired the bit")
 		}

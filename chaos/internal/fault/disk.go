@@ -66,7 +66,7 @@ func init() {
 	// choose DiskFilled, because every node would then run on a small disk in memory for the whole run. The fault needs containers,
 	// because local processes share their disk with other programs.
 	broken(Type{
-		Kind: DiskFilled, Does: "fills the disk, a file system of 64 MiB, to the last byte; only with --backend docker",
+		Kind: DiskFilled, Does: "fills a 64 MiB file system to the last byte; only with --backend docker",
 		Uses: uses(control.FillDisks), Impact: Impact{Disk: NoSpace, DiskSize: FilledSize},
 	}, func(Fault) control.Disk { return control.Disk{Filled: true} })
 
@@ -79,7 +79,7 @@ func init() {
 		Kind: DiskSlow, Does: "delays each fsync", Uses: withSpread(uses(control.DelaySyncs)),
 		Draws:  []string{"disk-slow minority", "disk-slow leader"},
 		Impact: Impact{Disk: SlowSyncs, SlowNodes: func(f Fault) bool { return longestDelay(f.Duration("delay"), f.spreads()) >= slow }},
-		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}, delaySpread},
+		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay per fsync"}, delaySpread},
 	}, func(f Fault) control.Disk { return control.Disk{SyncDelay: f.Duration("delay"), Spread: f.spreads()} })
 
 	broken(Type{
@@ -95,7 +95,7 @@ func init() {
 	})
 
 	registerDiskFault(Type{
-		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
+		Kind: PowerCut, Does: "kills the process and discards its unsynced writes",
 		Impact: Impact{Nodes: Ended, Disk: LostWrites}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, []Param{ifParam}, callParams), Check: checkCall,
 		Uses: func(f Fault, _ harness.System) ([]control.Ability, error) {
 			if f.atCall() {
@@ -147,7 +147,7 @@ func readDisks(ctx context.Context, i *Injection) (disks, error) {
 // reachDisks waits until the simulated disk of every target answers, and returns its counters. The disk of a node that was just
 // started may not answer yet.
 func reachDisks(ctx context.Context, i *Injection) (read disks, err error) {
-	missed := poll(ctx, "not every disk answers", func() (bool, error) {
+	missed := poll(ctx, "not every disk is responding", func() (bool, error) {
 		read, err = readDisks(ctx, i)
 		return err == nil, nil
 	})
@@ -251,7 +251,7 @@ func repairDisk(ctx context.Context, c harness.Cluster, node string) error {
 	defer cancel()
 
 	var last error
-	missed := poll(limited, "the disk does not answer", func() (bool, error) {
+	missed := poll(limited, "the disk is not responding", func() (bool, error) {
 		if p, err := c.Probe(ctx, node); err == nil && p.State == harness.Exited {
 			return true, nil
 		}
@@ -340,7 +340,7 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 		before, read := b.before[node]
 		during, again := b.during[node]
 		after, last := b.after[node]
-		f.Require(read && again && last, "at least one reading of the disk counters of %s failed", node)
+		f.Require(read && again && last, "could not read %s's disk counters", node)
 		if !read || !again || !last {
 			continue
 		}
@@ -359,17 +359,17 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			begun, seen := b.begun[node]
 			// A node that removes the incomplete record of a refused write frees a few pages.
 			f.Require(seen && begun.Room < before.Room/100,
-				"the disk of %s was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
-			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call", node)
-			f.Require(after.Room > 0, "the disk of %s is still full after the heal", node)
-			f.Say("%s had %d bytes free; its disk refused %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
+				"%s's disk was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
+			f.MetAt(node, during.Refused > before.Refused, "no call on %s returned ENOSPC", node)
+			f.Require(after.Room > 0, "%s's disk is still full after the heal", node)
+			f.Say("%s had %d bytes free; its disk returned ENOSPC for %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskFull:
 			f.MetAt(node, during.Refused > before.Refused,
-				"the disk of %s refused no call; a write into reserved space needs no room", node)
-			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
+				"no call on %s returned ENOSPC; writes to preallocated space still succeed", node)
+			f.Say("%s's disk returned ENOSPC for %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
 			gaveUp := during.Held > before.Held && i.Seen.During[node].State == harness.Exited // a watchdog may end the node
-			f.MetAt(node, during.HeldNow > 0 || gaveUp, "no fsync of %s was waiting at the end of the fault", node)
+			f.MetAt(node, during.HeldNow > 0 || gaveUp, "no fsync on %s was blocked at the end of the fault", node)
 			if during.HeldMost == before.HeldMost { // the longest wait was that of an earlier fault
 				f.Say("%s waited for an fsync", node)
 			} else {
@@ -379,13 +379,13 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			if during.Held < before.Held { // another fault has given the node a new disk
 				before.Held = 0
 			}
-			f.MetAt(node, during.Held > before.Held, "no fsync of %s was delayed", node)
-			f.Say("%s of %s delayed", humanize.Count(int(during.Held-before.Held), "fsync"), node)
+			f.MetAt(node, during.Held > before.Held, "no fsync on %s was delayed", node)
+			f.Say("%s on %s delayed", humanize.Count(int(during.Held-before.Held), "fsync"), node)
 		case DiskError:
-			f.MetAt(node, during.Failed > before.Failed, "no disk call of %s failed", node)
-			f.Say("%s of %s failed", humanize.Count(int(during.Failed-before.Failed), "disk call"), node)
+			f.MetAt(node, during.Failed > before.Failed, "no disk call on %s failed", node)
+			f.Say("%s on %s failed", humanize.Count(int(during.Failed-before.Failed), "disk call"), node)
 			if p := i.Seen.During[node]; p.State == harness.Exited {
-				f.Say("the node ended with exit code %d", p.Exit)
+				f.Say("the node exited with code %d", p.Exit)
 			}
 		}
 
@@ -393,15 +393,15 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 		if failed > 0 && i.trap == nil { // a trap names its call itself
 			f.harm = append(f.harm, failedCalls(node, failed, cmp.Or(after.LastFailed, during.LastFailed)))
 		}
-		f.Require(after.HeldNow == 0 || i.Fault.Kind != DiskHang, "an fsync of %s still waits after the heal", node)
+		f.Require(after.HeldNow == 0 || i.Fault.Kind != DiskHang, "an fsync on %s is still blocked after the heal", node)
 	}
 }
 
 // failedCalls has no last call if the disk cannot name it.
 func failedCalls(node string, count int, last string) string {
-	text := fmt.Sprintf("%s of %s failed", humanize.Count(count, "call"), node)
+	text := fmt.Sprintf("%s on %s failed", humanize.Count(count, "call"), node)
 	if last != "" {
-		text += ", the last being " + last
+		text += ", most recently " + last
 	}
 	return text
 }

@@ -17,11 +17,11 @@ const DNS Kind = "dns"
 
 func init() {
 	Register(Type{
-		Kind: DNS, Does: "lets name servers answer the targets late, wrongly or not at all", Target: All, Services: true,
+		Kind: DNS, Does: "delays, falsifies or drops DNS answers to the targets", Target: All, Services: true,
 		Params: []Param{
 			{Name: "answer", Unit: Word, Default: "none", Words: []string{"none", "late", "wrong", "nxdomain", "servfail"},
 				Means: "none: no answer arrives; late: after a delay; wrong: with another address; nxdomain and servfail: these errors"},
-			{Name: "name", Unit: Text, Default: "*", Means: "only answers about these names, such as db1,etcd*"},
+			{Name: "name", Unit: Text, Default: "*", Means: "only answers for these names, such as db1,etcd*"},
 			{Name: "delay", Unit: Duration, Default: "2s", Min: "1ms", Max: "1m", Means: "delay of late answers"},
 			{Name: "address", Unit: Text, Default: "other",
 				Means: "address in wrong answers; other: the address of another node or service"},
@@ -77,19 +77,19 @@ func (d *dns) Verify(i *Injection, f *Findings) {
 	var sum control.Passed
 	for _, link := range d.links {
 		passed, found := d.passed[link]
-		f.Require(found, "no rule for the answers to %s was found", link.To)
+		f.Require(found, "no DNS rule was found for %s", link.To)
 		sum = sum.Add(passed)
 	}
 
-	f.Require(len(d.left) == 0, "the answers to %s are still disturbed after the heal", humanize.Count(len(d.left), "node"))
-	f.Require(sum.Packets > 0, "no name server answered the targets, because they looked up no name that matches %s", i.Fault.Word("name"))
+	f.Require(len(d.left) == 0, "DNS answers to %s are still affected after the heal", humanize.Count(len(d.left), "node"))
+	f.Require(sum.Packets > 0, "the targets looked up no name that matches %s", i.Fault.Word("name"))
 	for _, node := range i.Nodes {
 		if sum.Packets > 0 {
 			f.MetAt(node, d.passedAt(node).Packets > 0, "%s looked up no name that matches %s", node, i.Fault.Word("name"))
 		}
 	}
 
-	answers := humanize.Count(int(sum.Packets), "answer") + " of name servers"
+	answers := humanize.Count(int(sum.Packets), "DNS answer")
 	switch asked := dnsShape(i.Fault); {
 	case asked.Loss > 0:
 		f.Require(sum.Packets == 0 || sum.Lost > 0, "no answer was lost")

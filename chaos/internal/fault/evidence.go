@@ -30,7 +30,7 @@ func (o Outcome) Word() string {
 	case Indeterminate:
 		return "not verified"
 	case Unmet:
-		return "no effect seen"
+		return "had no effect"
 	}
 	return string(o)
 }
@@ -78,7 +78,7 @@ func DropUnit(c harness.Cluster) string { return dropUnit(control.Relayed(c)) }
 
 func dropUnit(relayed bool) string {
 	if relayed { // the proxy of the lab knows no packets
-		return "chunks of bytes and connections"
+		return "TCP chunks and connections"
 	}
 	return "packets"
 }
@@ -226,7 +226,7 @@ func checkTargets(nodes []string, o Observations) *Findings {
 		before, probed := o.Before[node]
 		f.Require(probed, "%s could not be probed before the fault", node)
 		if probed && before.State != harness.Running && !slices.Contains(o.HeldBefore, node) {
-			f.Skip("the process of %s was not running before the fault (state: %s)", node, before.State)
+			f.Skip("%s was not running before the fault (state: %s)", node, before.State)
 		}
 		if slices.Contains(o.Gone, node) {
 			continue // the process ended when the node was removed
@@ -236,9 +236,9 @@ func checkTargets(nodes []string, o Observations) *Findings {
 		switch {
 		case !probed, after.State == harness.Running, slices.Contains(o.HeldAfter, node):
 		case after.State == harness.Exited:
-			f.Say("after the heal, %s had ended with exit code %d", node, after.Exit)
+			f.Say("after the heal, %s had exited with code %d", node, after.Exit)
 		default:
-			f.Require(false, "the process of %s was not running after the heal (state: %s)", node, after.State)
+			f.Require(false, "%s was not running after the heal (state: %s)", node, after.State)
 		}
 	}
 	if o.Unsupported {

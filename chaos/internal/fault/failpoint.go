@@ -21,14 +21,14 @@ func init() {
 	Register(Type{
 		Kind: Failpoint, Does: "activates a gofail failpoint, for example to delay the node",
 		Impact: Impact{SlowNodes: always}, Uses: usesSystem[harness.Failpointer]("gofail failpoints"),
-		Params: []Param{{Name: "name", Unit: Text, Means: "name of the failpoint, as the HTTP server of gofail lists it"},
-			{Name: "terms", Unit: Text, Default: "sleep(100)", Means: "what the failpoint does, in the syntax of gofail"}},
+		Params: []Param{{Name: "name", Unit: Text, Means: "name of the failpoint, as listed by gofail's HTTP server"},
+			{Name: "terms", Unit: Text, Default: "sleep(100)", Means: "what the failpoint does, in gofail syntax"}},
 		Check: func(f Fault) error {
 			if f.Word("name") == "" {
 				return errors.New("name the failpoint: name=NAME")
 			}
 			if strings.Contains(f.Word("terms"), "panic") {
-				return errors.New("terms must not contain panic, which ends the node; use the fault kill instead")
+				return errors.New("terms must not contain panic, which crashes the node; use the kill fault instead")
 			}
 			return nil
 		},

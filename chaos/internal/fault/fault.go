@@ -44,6 +44,9 @@ import (
 // Kind is the name of a fault type.
 type Kind string
 
+// printed returns the name that users see.
+func (k Kind) printed() string { return humanize.Fault(string(k)) }
+
 // ErrFault is wrapped by every error about an unknown fault or a wrong parameter.
 var ErrFault = errors.New("fault")
 
@@ -101,7 +104,7 @@ const healsItself = "the lab heals each fault at the end of its `for`, as in `at
 func unknownKind(word string) error {
 	hint := suggest.Hint(word, humanize.Strings(Kinds()),
 		"use kill, partition, pause, or another type that `"+ownname.Command()+" list faults` prints")
-	return fmt.Errorf("%w %q is not known; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
+	return fmt.Errorf("%w %q is unknown; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
 }
 
 // ParseFault parses a fault in the format of Fault.String.
@@ -125,7 +128,7 @@ func ParseFault(text string) (Fault, error) {
 		given = given[1:]
 	}
 	if f.Target == "" {
-		return Fault{}, fmt.Errorf("%w %s: name a target, such as %s leader", ErrFault, f.Kind, f.Kind)
+		return Fault{}, fmt.Errorf("%w %s: name a target, such as %[2]s leader", ErrFault, f.Kind.printed())
 	}
 	if _, err := ParseTarget(string(f.Target)); err != nil {
 		return Fault{}, err
@@ -136,7 +139,7 @@ func ParseFault(text string) (Fault, error) {
 	}
 	for _, word := range given {
 		if err := f.set(t, word); err != nil {
-			return Fault{}, fmt.Errorf("%w %s: %w", ErrFault, f.Kind, err)
+			return Fault{}, fmt.Errorf("%w %s: %w", ErrFault, f.Kind.printed(), err)
 		}
 	}
 	return f, f.complete(t)
@@ -173,9 +176,9 @@ func (f *Fault) set(t Type, word string) error {
 	}
 
 	if len(known) == 0 {
-		return fmt.Errorf("parameter %q is not known: this fault has no parameters", name)
+		return fmt.Errorf("unknown parameter %q: this fault has no parameters", name)
 	}
-	return fmt.Errorf("parameter %q is not known; %s", name, suggest.Hint(name, known, ""))
+	return fmt.Errorf("unknown parameter %q; %s", name, suggest.Hint(name, known, ""))
 }
 
 func (f Fault) complete(t Type) error {
@@ -183,7 +186,7 @@ func (f Fault) complete(t Type) error {
 		return nil
 	}
 	if err := t.Check(f); err != nil {
-		return fmt.Errorf("%w %s: %w", ErrFault, f.Kind, err)
+		return fmt.Errorf("%w %s: %w", ErrFault, f.Kind.printed(), err)
 	}
 	return nil
 }
@@ -232,8 +235,8 @@ const (
 func (p Param) parse(text string) (value float64, canonical string, err error) {
 	value, canonical, ok := p.read(text)
 	if !ok {
-		want := map[Unit]string{Duration: "a time such as 200ms", Signed: "a time such as -2s",
-			Percent: "a share from 0% to 100%", Number: "a whole number",
+		want := map[Unit]string{Duration: "a duration such as 200ms", Signed: "a duration such as -2s",
+			Percent: "a percentage from 0% to 100%", Number: "a whole number",
 			Ratio: "a number above 0", Bytes: "a size such as 64KiB", Word: "one of " + strings.Join(p.Words, ", ")}[p.Unit]
 		return 0, "", fmt.Errorf("%s=%s is not %s", p.Name, text, want)
 	}

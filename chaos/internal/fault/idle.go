@@ -14,12 +14,12 @@ const Idle Kind = "idle"
 
 func init() {
 	Register(Type{
-		Kind: Idle, Does: "lets the clients send nothing, or only reads", Target: All,
+		Kind: Idle, Does: "stops all client requests, or only the writes", Target: All,
 		Params: []Param{{Name: "writes-only", Unit: Word, Default: "false", Words: []string{"false", "true"},
 			Means: "true: only the writes stop, and each client reads what it wrote last"}},
 		Check: func(f Fault) error {
 			if f.Target != All {
-				return errors.New("all clients become idle, so name no target")
+				return errors.New("all clients become idle, so omit the target")
 			}
 			return nil
 		},
@@ -51,5 +51,5 @@ func (d *idleClients) Heal(context.Context, *Injection) error {
 func (d *idleClients) Verify(i *Injection, f *Findings) {
 	f.Met(d.leftOut > 0, "no operation was due")
 	f.ofCluster(i.Nodes, d.leftOut > 0)
-	f.Say("the clients left out %s", humanize.Count(d.leftOut, "operation"))
+	f.Say("the clients skipped %s", humanize.Count(d.leftOut, "operation"))
 }

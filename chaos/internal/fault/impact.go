@@ -160,7 +160,7 @@ func (f Fault) Fits(nodes, members []string, services ...string) error {
 		return err
 	}
 	if f.Kind == Transfer && len(members) == 1 {
-		return fmt.Errorf("%w: a cluster of one node has no other node that could lead", ErrTarget)
+		return fmt.Errorf("%w: a single-node cluster has no other node to become the leader", ErrTarget)
 	}
 	if err := f.checkSurroundings(members, services); err != nil {
 		return err

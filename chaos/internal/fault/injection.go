@@ -267,7 +267,7 @@ func (i *Injection) Verify() Evidence {
 	i.action.Verify(i, f)
 	observed := f.requireEach(i.Nodes)
 	if i.Leader == "" && i.Fault.Target.NeedsLeader() {
-		f.Say("the leader is not known, so faults with the target %s hit all nodes in turn", i.Fault.Target)
+		f.Say("the leader is unknown, so faults with the target %s hit all nodes in turn", i.Fault.Target)
 	}
 	i.Evidence = f.evidence()
 	i.Evidence.At = observed

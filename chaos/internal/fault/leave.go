@@ -19,12 +19,12 @@ const Leave Kind = "leave"
 
 func init() {
 	Register(Type{
-		Kind: Leave, Does: "removes a node from the cluster with a command of the system, and adds it again",
+		Kind: Leave, Does: "removes a node using the system's own command, then adds it back",
 		Impact: Impact{Nodes: Removed, Members: Rejoins}, Timeout: changeTimeout + ProbeTimeout, Target: Follower,
 		Uses: func(_ Fault, s harness.System) ([]control.Ability, error) {
 			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask) &&
 				harness.Performs(s, harness.MemberTask)) {
-				return nil, fmt.Errorf("%s has no commands remove, add and member (%s): %w",
+				return nil, fmt.Errorf("%s has no remove, add and member commands (%s): %w",
 					s.Name(), declareCommands, harness.ErrUnsupported)
 			}
 			return nil, nil
@@ -90,9 +90,9 @@ func (l *leave) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		removal, addition := l.removals[node], l.additions[node]
 		confirmed := removal != nil && removal.Witness != "" && addition.Witness != ""
-		f.At(node, confirmed, "%s was not removed and added again", node)
+		f.At(node, confirmed, "%s was not removed and added back", node)
 		if confirmed {
-			f.Say("%s was no member according to %s, and is one again according to %s", node, removal.Witness, addition.Witness)
+			f.Say("%s left according to %s, and rejoined according to %s", node, removal.Witness, addition.Witness)
 			sayDissent(f, removal)
 			sayDissent(f, addition)
 		}

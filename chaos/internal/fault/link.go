@@ -27,29 +27,29 @@ const (
 func init() {
 	share := func(name, usual, most string) Param {
 		return Param{Name: name, Unit: Percent, Default: usual, Min: "0.1%", Max: most,
-			Means: "share of the packets that the fault affects"}
+			Means: "percentage of packets affected"}
 	}
 	wait := func(name, usual, least, means string) Param {
 		return Param{Name: name, Unit: Duration, Default: usual, Min: least, Max: "1m", Means: means}
 	}
 
-	registerLink(Type{Kind: Loss, Does: "loses some packets", Params: []Param{share("loss", "20%", "99%")}}, control.ShapeLinks,
+	registerLink(Type{Kind: Loss, Does: "drops some packets", Params: []Param{share("loss", "20%", "99%")}}, control.ShapeLinks,
 		func(f Fault) control.Shape { return control.Shape{Loss: f.Value("loss")} })
 
-	registerLink(Type{Kind: Delay, Does: "delays packets and keeps their order", Params: []Param{
-		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay"),
-		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length"), delaySpread}}, control.ShapeLinks,
+	registerLink(Type{Kind: Delay, Does: "delays packets without reordering them", Params: []Param{
+		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "maximum random variation in the delay"),
+		wait("grow", "0s", "0s", "time over which the delay ramps up from zero"), delaySpread}}, control.ShapeLinks,
 		func(f Fault) control.Shape {
 			return control.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow"), Spread: f.spreads()}
 		})
 
 	// For the nodes, held links are as good as cut, so the checks expect the same as during a partition.
 	held := func(f Fault, nodes, members []string) []control.Link { return f.disturbs(nodes, members, nil) }
-	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers all of them in order at the heal", Draws: []string{},
+	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers them in order when healed", Draws: []string{},
 		Impact: Impact{Nodes: Isolated, Cut: held}},
 		control.ShapeLinks, func(Fault) control.Shape { return control.Shape{Hold: true} })
 
-	registerLink(Type{Kind: Reorder, Does: "lets some packets overtake others", Params: []Param{
+	registerLink(Type{Kind: Reorder, Does: "reorders some packets", Params: []Param{
 		share("reorder", "25%", "100%"), wait("delay", "20ms", "0.1ms", "delay of the packets that are overtaken")}}, control.MixPackets,
 		func(f Fault) control.Shape {
 			return control.Shape{Reorder: f.Value("reorder"), Delay: f.Duration("delay")}
@@ -61,14 +61,14 @@ func init() {
 
 	registerLink(Type{Kind: Bandwidth, Does: "limits the bandwidth of links", Params: []Param{
 		{Name: "rate", Unit: Bytes, Default: "64KiB", Min: "100B", Max: "10GiB",
-			Means: "bytes a second for each direction of a link"}}}, control.ShapeLinks,
+			Means: "bytes per second in each direction"}}}, control.ShapeLinks,
 		func(f Fault) control.Shape { return control.Shape{Rate: uint64(f.Value("rate"))} })
 }
 
 // linkParams select some of the links of the targets, and some of their packets.
 var linkParams = []Param{
 	{Name: fromParam.Name, Unit: Text, Default: "all",
-		Means: "the other ends of the links: all nodes and services, only the `nodes`, the `clients` of the lab, " +
+		Means: "the other ends of the links: all nodes and services, only the `nodes`, the lab's `clients`, " +
 			"the `leader`, a `follower`, or names such as db2 or etcd*"},
 	{Name: "direction", Unit: Word, Default: "both", Words: []string{"both", "out", "in"},
 		Means: "out: only what the targets send; in: only what they receive"},
@@ -113,15 +113,15 @@ func registerLink(t Type, ability control.Ability, shape func(Fault) control.Sha
 			return fmt.Errorf("jitter=%v must not be longer than delay=%v", s.Jitter, s.Delay)
 		}
 		if s.Spread && (s.Jitter > 0 || s.Grow > 0) {
-			return errors.New("spread=random goes neither with jitter nor with grow")
+			return errors.New("spread=random cannot be combined with jitter or grow")
 		}
 		if s.Hold && s.Port != 0 {
-			return errors.New("port is not possible, because the checks take held links as cut; use delay for one port")
+			return errors.New("port is not supported, because the checks treat held links as partitioned; use delay for one port")
 		}
 		needsPackets := s.Port != 0 || s.Reorder > 0 || s.Duplicate > 0
 		if f.HitsClients() && needsPackets {
-			return errors.New("from=clients is not possible: clients connect through a proxy of the lab, " +
-				"which forwards streams of bytes to one port")
+			return errors.New("from=clients is not supported: clients connect through the lab's proxy, " +
+				"which forwards byte streams to a single port")
 		}
 		return checkFrom(f)
 	}
@@ -238,8 +238,8 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		}
 		sum = sum.Add(passed)
 	}
-	f.Require(len(l.links) > 0 && len(without) == 0, "no rule that disturbs packets was found for %s", arrows(without))
-	f.Require(len(l.left) == 0, "%s still disturbed after the heal", humanize.Count(len(l.left), "link"))
+	f.Require(len(l.links) > 0 && len(without) == 0, "no traffic shaping rule was found for %s", arrows(without))
+	f.Require(len(l.left) == 0, "%s still affected after the heal", humanize.Count(len(l.left), "link"))
 
 	asked := l.shape(i.Fault)
 	for _, node := range i.Nodes {
@@ -269,15 +269,15 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		did = append(did, fmt.Sprintf("%s reset", humanize.Count(int(sum.Reset), "connection")))
 	}
 	if asked.EndAfter > 0 && asked.Spread {
-		f.Met(sum.Ended > 0, "no connection ended")
-		did = append(did, fmt.Sprintf("%s ended at a random byte", humanize.Count(int(sum.Ended), "connection")))
+		f.Met(sum.Ended > 0, "no connection was closed")
+		did = append(did, fmt.Sprintf("%s closed at a random byte", humanize.Count(int(sum.Ended), "connection")))
 	} else if asked.EndAfter > 0 {
-		f.Met(sum.Ended > 0, "no connection carried %s in one direction, so none ended", formatBytes(asked.EndAfter))
-		did = append(did, fmt.Sprintf("%s ended after %s", humanize.Count(int(sum.Ended), "connection"), formatBytes(asked.EndAfter)))
+		f.Met(sum.Ended > 0, "no connection carried %s in one direction, so none was closed", formatBytes(asked.EndAfter))
+		did = append(did, fmt.Sprintf("%s closed after %s", humanize.Count(int(sum.Ended), "connection"), formatBytes(asked.EndAfter)))
 	}
 	did = append(did, verifyDelay(f, asked, sum, i.To-i.InForce)...)
 	if sum.Overflowed > 0 {
-		did = append(did, fmt.Sprintf("%s more lost because the queue of the lab was full", humanize.Thousands(sum.Overflowed)))
+		did = append(did, fmt.Sprintf("%s more lost because the lab's queue was full", humanize.Thousands(sum.Overflowed)))
 	}
 
 	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()),
@@ -299,7 +299,7 @@ func (l *link) passedAt(node string) (sum control.Passed) {
 func (l *link) verifyAt(i *Injection, f *Findings, node string, all control.Passed) {
 	asked := l.shape(i.Fault)
 	own := l.passedAt(node)
-	f.MetAt(node, own.Packets > 0, "no packets were sent on the links of %s", node)
+	f.MetAt(node, own.Packets > 0, "no packets were sent on %s's links", node)
 	if own.Packets == 0 || own == all {
 		return
 	}
@@ -316,7 +316,7 @@ func (l *link) verifyAt(i *Injection, f *Findings, node string, all control.Pass
 		{asked.Delay > 0 && asked.Reorder == 0 && own.Released > 0, uint64(own.Held)},
 	} {
 		if effect.due {
-			f.MetAt(node, effect.seen > 0, "the fault changed none of the %s of %s", humanize.Count(int(own.Packets), "packet"), node)
+			f.MetAt(node, effect.seen > 0, "the fault affected none of the %s on %s's links", humanize.Count(int(own.Packets), "packet"), node)
 		}
 	}
 }
@@ -374,7 +374,7 @@ func Effects(p control.Passed) string {
 		did = append(did, humanize.Count(int(p.Reset), "connection")+" reset")
 	}
 	if p.Ended > 0 {
-		did = append(did, humanize.Count(int(p.Ended), "connection")+" ended")
+		did = append(did, humanize.Count(int(p.Ended), "connection")+" closed")
 	}
 	if p.Changed > 0 {
 		did = append(did, humanize.Count(int(p.Changed), "answer")+" changed")
@@ -388,7 +388,7 @@ func Effects(p control.Passed) string {
 // carried names what the cluster counts when it measures the traffic on a link.
 func carried(relayed bool) string {
 	if relayed {
-		return "chunks of bytes"
+		return "TCP chunks"
 	}
 	return "packets"
 }

@@ -28,7 +28,7 @@ func init() {
 		New:   func() Action { return &machineFault{begin: control.Machines.Drain, end: control.Machines.Undrain} },
 	})
 	Register(Type{
-		Kind: PowerOff, Does: "turns off the machine of the node, and turns it on again",
+		Kind: PowerOff, Does: "powers the node's machine off and back on",
 		Impact: Impact{Nodes: Ended}, Uses: uses(control.PowerOff), Timeout: machineTimeout,
 		Draws: []string{"power-off leader", "power-off follower"},
 		New: func() Action {
@@ -72,8 +72,8 @@ func (m *machineFault) Apply(ctx context.Context, i *Injection) error {
 			delete(m.machines, machine)
 		} else if len(others) > 0 {
 			m.machines = nil
-			return fmt.Errorf("%w %s: the fault would also end %s on the machine %s; "+
-				"name all nodes of this machine as targets, or use more machines",
+			return fmt.Errorf("%w %s: the fault would also kill %s on machine %s; "+
+				"target all nodes on this machine, or use more machines",
 				ErrTarget, i.Fault.Target, strings.Join(others, " "), machine)
 		}
 	}
@@ -96,11 +96,11 @@ func (m *machineFault) Verify(i *Injection, f *Findings) {
 	for machine, nodes := range m.machines {
 		for _, node := range nodes {
 			before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
-			f.Require(i.Fault.Kind != DrainMachine || !during.Same(before), "%s still ran on %s during the fault", node, machine)
+			f.Require(i.Fault.Kind != DrainMachine || !during.Same(before), "%s was still running on %s during the fault", node, machine)
 			f.At(node, another(before, after), "%s was not restarted", node)
 			f.Say("%s lost its machine %s", node, machine)
 			f.identify(", %s", succession(before, after))
 		}
 	}
-	f.Require(len(m.machines) > 0, "the machines of the targets are not known")
+	f.Require(len(m.machines) > 0, "the targets' machines are unknown")
 }

@@ -37,7 +37,7 @@ func completeChange(ctx context.Context, i *Injection, c *operator.Change, witne
 	}
 
 	if err == nil && c.Task == harness.RemoveTask && c.Tries == 0 { // a new node may join by itself, but none leaves by itself
-		err = fmt.Errorf("the command member at %s failed for %s before the fault", c.Witness, c.Node)
+		err = fmt.Errorf("the member command on %s failed for %s before the fault", c.Witness, c.Node)
 		c.Witness = ""
 	}
 	return err
@@ -64,7 +64,7 @@ func sayDissent(f *Findings, c *operator.Change) {
 	if c.Task == harness.AddTask {
 		view = "still listed"
 	}
-	f.Say("the nodes disagreed about the members: %s %s %s before the command %s", humanize.List(c.Dissent), view, c.Node, c.Task)
+	f.Say("the nodes disagreed about membership: %s %s %s before the %s command", humanize.List(c.Dissent), view, c.Node, c.Task)
 }
 
 // awaitAdded waits until an added node is ready. It starts the node again, because some systems end a node that is no member.

@@ -20,11 +20,11 @@ const Memory Kind = "memory"
 
 func init() {
 	Register(Type{
-		Kind: Memory, Does: "limits the memory of the node to its current use plus spare; " +
-			"if the kernel kills the node, it is started again after the fault; Docker only",
+		Kind: Memory, Does: "limits the node's memory to its current usage plus spare; " +
+			"if the kernel kills the node, it is restarted after the fault; Docker only",
 		Uses: uses(control.LimitMemory),
 		Params: []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB",
-			Means: "memory that the node may use in addition to its present use"}},
+			Means: "memory that the node may use on top of its current usage"}},
 		Excludes: []Kind{Crash, Rolling, Pause, Upgrade, Wipe, Remove, Replace},
 		Impact:   Impact{Limits: true, Later: true},
 		Timeout:  restartMax,
@@ -145,7 +145,7 @@ func (m *memory) Heal(ctx context.Context, i *Injection) error {
 	return errors.Join(err, startEnded(ctx, &killed), each(killed.Nodes, "restart", func(node string) error {
 		down := control.Interval{From: m.since(i, m.during[node].Killed)}
 		defer func() { i.Killed[node] = down }()
-		return poll(ctx, "the container engine has not restarted the node", func() (bool, error) {
+		return poll(ctx, "the Docker daemon has not restarted the node", func() (bool, error) {
 			p, err := i.Cluster.Probe(ctx, node)
 			if p.PID != 0 {
 				down.To = m.since(i, p.Started)

@@ -37,14 +37,14 @@ func init() {
 	action := func() Action { return &partition{} }
 
 	Register(Type{
-		Kind: Partition, Does: "cuts the targets off from all other nodes and services, but not from each other",
+		Kind: Partition, Does: "isolates the targets from all other nodes and services, but not from each other",
 		Impact: Impact{Nodes: Isolated, Cut: isolate}, Uses: cuts, New: action, Services: true, Check: checkFrom,
 		Params: []Param{fromParam},
 		Draws:  []string{"partition leader", "partition leader-minority", "partition half", "partition follower"},
 	})
 
 	Register(Type{
-		Kind: OneWay, Does: "cuts one direction between the target and all other nodes and services",
+		Kind: OneWay, Does: "blocks one direction between the target and all other nodes and services",
 		Impact: Impact{Nodes: Isolated, Cut: oneWay}, Uses: cuts, New: action, Services: true, Check: checkFrom,
 		Params: []Param{{Name: "direction", Unit: Word, Default: "out", Words: []string{"out", "in"},
 			Means: "out: the targets cannot send; in: they cannot receive"}, fromParam},
@@ -54,7 +54,7 @@ func init() {
 	// Random schedules use only bridges with two groups. With more groups, the target may be the only node that reaches a majority.
 	// If its log is outdated, no node can then win an election (Omni-Paxos, EuroSys 2023).
 	Register(Type{
-		Kind: Bridge, Does: "divides the other nodes into groups that reach each other only through the target",
+		Kind: Bridge, Does: "splits the other nodes into groups that reach each other only through the target",
 		Impact: Impact{Cut: bridge}, Uses: cuts, New: action, Target: One, Draws: []string{"bridge follower"},
 		Params: []Param{{Name: "parts", Unit: Number, Default: "2", Min: "2", Max: "99",
 			Means: "number of groups; if each group is one node, only the target reaches a majority"}},
@@ -123,7 +123,7 @@ func (p *partition) Heal(ctx context.Context, _ *Injection) error {
 // the leader. An isolated node needs one such pair, unless it is a follower that was isolated together with its leader. Other
 // partitions need them between most pairs.
 func (p *partition) Verify(i *Injection, f *Findings) {
-	f.Require(len(p.links) > 0, "the links to cut are not known")
+	f.Require(len(p.links) > 0, "the links to block are unknown")
 	var total uint64
 	var without []control.Link
 	for _, packets := range p.dropped {
@@ -134,7 +134,7 @@ func (p *partition) Verify(i *Injection, f *Findings) {
 			without = append(without, link)
 		}
 	}
-	f.Require(len(without) == 0, "no rule that drops packets was found for %s", arrows(without))
+	f.Require(len(without) == 0, "no drop rule was found for %s", arrows(without))
 	for _, node := range i.Nodes {
 		p.verifyAt(i, f, node)
 	}
@@ -158,13 +158,13 @@ func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
 		_, probed := i.Seen.During[node]
 		f.At(node, probed && dropping+len(silent) == 0, "%s was not seen to keep its links", node)
 	case dropping+len(silent) == 0:
-		f.At(node, false, "no link of %s was cut", node)
+		f.At(node, false, "none of %s's links was blocked", node)
 	case i.Fault.Kind == Ring, node != i.Leader && slices.Contains(i.Nodes, i.Leader) && !slices.Contains(i.Services, node):
 		installed := !slices.ContainsFunc(silent, func(l control.Link) bool {
 			_, found := p.dropped[l]
 			return !found
 		})
-		f.MetAt(node, installed, "the rules at %s were not found", node)
+		f.MetAt(node, installed, "the rules on %s were not found", node)
 	case i.order.Gate != nil:
 		f.MetAt(node, dropping > 0, "no message was sent between %s and %s", node, others(node, silent))
 	default:

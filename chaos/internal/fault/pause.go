@@ -14,7 +14,7 @@ const Pause Kind = "pause"
 func init() {
 	Register(Type{
 		Kind:   Pause,
-		Does:   "stops the process, and continues it later",
+		Does:   "pauses the process and resumes it later",
 		Impact: Impact{Nodes: Paused}, Services: true,
 		Uses:  uses(control.Pause),
 		Draws: []string{"pause leader", "pause follower"},
@@ -55,11 +55,11 @@ func (p *pause) Verify(i *Injection, f *Findings) {
 		before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
 		f.At(node, during.State == harness.Paused, "%s was not paused during the fault", node)
 		if stopped, known := p.stopped[node]; known && during.State == harness.Paused {
-			f.Require(during.Ran == stopped.Ran, "%s ran while it was paused: its threads got a CPU %d times", node, during.Ran-stopped.Ran)
+			f.Require(during.Ran == stopped.Ran, "%s ran while it was paused: its threads were scheduled %d times", node, during.Ran-stopped.Ran)
 		}
-		f.Require(after.Same(before) || after.State == harness.Exited, "%s runs as another process after the fault (%s)", node, succession(before, after))
+		f.Require(after.Same(before) || after.State == harness.Exited, "%s is a different process after the fault (%s)", node, succession(before, after))
 		if p.onlyNetwork {
-			f.Say("the network of %s stood still, and its code continued", node)
+			f.Say("%s's network was paused, but its code kept running", node)
 		} else {
 			f.Say("%s was paused", node)
 			f.identify(" and kept pid %d", before.PID)
@@ -71,7 +71,7 @@ func (p *pause) Verify(i *Injection, f *Findings) {
 // reports "stopped" when only the first thread has stopped.
 func awaitStopped(ctx context.Context, c harness.Cluster, node string) (now harness.Probe, err error) {
 	before := harness.Probe{Ran: math.MaxUint64}
-	err = poll(ctx, "some threads still run", func() (stopped bool, err error) {
+	err = poll(ctx, "some threads are still running", func() (stopped bool, err error) {
 		now, err = c.Probe(ctx, node)
 		stopped, before = now.Ran == before.Ran, now
 		return stopped, err

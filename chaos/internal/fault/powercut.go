@@ -102,18 +102,18 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 	var lostBytes uint64
 	for _, node := range i.Nodes {
 		during := i.Seen.During[node]
-		f.Require(during.State == harness.Exited && during.Exit == killedExit, "%s was not ended by SIGKILL during the fault", node)
+		f.Require(during.State == harness.Exited && during.Exit == killedExit, "%s was not killed by SIGKILL during the fault", node)
 		i.verifyRestart(f, node)
 
 		before, read := p.before[node]
 		after, again := p.after[node]
-		f.Require(read && again, "the disk counters of %s could not be read before the fault, after it, or both", node)
+		f.Require(read && again, "could not read %s's disk counters before or after the fault", node)
 		if !read || !again {
 			continue
 		}
 
 		lost := after.Lost - before.Lost
-		f.At(node, after.Cuts == before.Cuts+1, "the disk of %s had %d power cuts, not one", node, after.Cuts-before.Cuts)
+		f.At(node, after.Cuts == before.Cuts+1, "%s's disk had %d power cuts, not one", node, after.Cuts-before.Cuts)
 		counted = true
 		lostBytes += lost
 		torn = torn || after.KeptSec > before.KeptSec
@@ -139,7 +139,7 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 	}
 
 	if counted && len(f.harm) == 0 {
-		f.harm = []string{"no written byte is lost"}
+		f.harm = []string{"no written data is lost"}
 	}
 
 	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose
@@ -149,12 +149,12 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 
 	showsDisks := i.Fault.Word(ifParam.Name) == "recovered" // a correct store may have nothing to lose then
 	if i.order.Does == chain.Power || showsDisks {          // the plan has chosen the moment
-		f.Say("the disk of %s counted the power cut", i.Nodes[0])
+		f.Say("%s's disk registered the power cut", i.Nodes[0])
 		return
 	}
 
 	// If the fault hits several nodes, only one of them must lose data: while no fsync returns, a store may write to only some nodes.
-	f.Met(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")
+	f.Met(!counted || lostBytes > 0, "no disk lost any data: all writes were fsynced")
 	f.Met(i.Fault.Word("keep") == "none" || torn, "no write was torn: no disk kept an unsynced sector")
 }
 

@@ -10,7 +10,7 @@ func init() {
 	registerLink(Type{
 		Kind: Reset, Does: "resets TCP connections that carry data, so that both ends get ECONNRESET",
 		Params: []Param{{Name: "reset", Unit: Percent, Default: "100%", Min: "0.1%", Max: "100%",
-			Means: "share of the packets with data that reset their connection"}},
+			Means: "percentage of data packets that reset their connection"}},
 		Draws: []string{"reset all reset=10%", "reset leader reset=10%"},
 	}, control.BreakLinks, func(f Fault) control.Shape { return control.Shape{Reset: f.Value("reset")} })
 }

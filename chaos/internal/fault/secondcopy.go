@@ -19,7 +19,7 @@ func init() {
 	Register(Type{
 		Kind: SecondCopy, Does: "lets two containers of a service race for its work, and stops one during a request",
 		Params: []Param{{Name: "promised", Unit: Word, Default: "yes", Words: []string{"yes", "no"},
-			Means: "no: the service may be meant to run alone, so each failure of the run is only a suspicion"}},
+			Means: "no: the service may be meant to run alone, so any failure in the run is unconfirmed"}},
 		Impact: Impact{Nodes: Restarting}, Uses: usesSteps, Excludes: []Kind{AtStep}, Timeout: restartMax,
 		New: func() Action { return &secondCopy{} },
 	})
@@ -72,7 +72,7 @@ func (s *secondCopy) Verify(i *Injection, f *Findings) {
 		}
 
 		if shown.Added {
-			f.Say("%s ran beside %s", shown.Replica, target)
+			f.Say("%s ran alongside %s", shown.Replica, target)
 		} else {
 			f.Require(another(i.Seen.Before[target], i.Seen.After[target]), "%s was not restarted", target)
 		}

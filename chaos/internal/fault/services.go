@@ -19,7 +19,7 @@ import (
 
 // fromParam selects what a partition separates from its targets. Link faults have a parameter with the same name: see linkParams.
 var fromParam = Param{Name: "from", Unit: Text, Default: "all",
-	Means: "what the targets are cut off from: all other nodes and services, only the other `nodes`, " +
+	Means: "what the targets are isolated from: all other nodes and services, only the other `nodes`, " +
 		"the `leader`, a `follower`, or names such as db2 or etcd*"}
 
 // checkFrom refuses names that match nothing, such as from=half.
@@ -111,12 +111,12 @@ func (f Fault) reaches(targets, members []string) error {
 	why := ""
 	switch {
 	case len(targets) == 0:
-		return fmt.Errorf("%w: %s has no target", ErrTarget, f.Kind)
+		return fmt.Errorf("%w: %s has no target", ErrTarget, f.Kind.printed())
 	case len(services) == 0:
 		return nil
 	case !f.Kind.Type().Services:
 	case f.HitsClients():
-		why = "; the clients of the lab connect only to nodes"
+		why = "; the lab's clients connect only to nodes"
 	case f.BreaksDisk():
 		why = "; only nodes have simulated disks"
 	case f.Kind == Crash && f.Word("during") == "snapshot":
@@ -124,7 +124,7 @@ func (f Fault) reaches(targets, members []string) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: %s is not possible at %s, which is a service, not a node%s", ErrTarget, f.Kind, strings.Join(services, " "), why)
+	return fmt.Errorf("%w: %s is not possible at %s, which is a service, not a node%s", ErrTarget, f.Kind.printed(), strings.Join(services, " "), why)
 }
 
 var replicaSuffix = regexp.MustCompile(`-(\d+|\*)$`)

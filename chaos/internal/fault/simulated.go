@@ -59,9 +59,9 @@ func (c *simulatedClock) Verify(i *Injection, f *Findings) {
 	lasted := c.until.Sub(c.since)
 	shown := c.latest.Sub(c.first)
 
-	f.MetAt(node, lasted > 0, "the fault was too short to measure the speed of the clock of %s", node)
-	f.Require(shown == lasted*time.Duration(i.Fault.Value("rate")), "the clock of %s did not run at the rate of the fault", node)
-	f.Say("the clock of %s advanced by %v in %v", node, round(shown), round(lasted))
+	f.MetAt(node, lasted > 0, "the fault was too short to measure the speed of %s's clock", node)
+	f.Require(shown == lasted*time.Duration(i.Fault.Value("rate")), "%s's clock did not run at the requested rate", node)
+	f.Say("%s's clock advanced by %v in %v", node, round(shown), round(lasted))
 }
 
 // leadOf returns how far a simulatedClock has left the clocks of a node ahead.

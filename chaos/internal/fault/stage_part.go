@@ -160,7 +160,7 @@ func (p *part) heal(ctx context.Context) error {
 
 	p.down = p.stage.downDuring(ctx, p)
 	if p.Verify().Outcome != Verified && isMoot && err == nil {
-		p.Evidence = (&Findings{unmet: []string{p.Nodes[0] + " has ended by itself"}}).evidence()
+		p.Evidence = (&Findings{unmet: []string{p.Nodes[0] + " exited unexpectedly"}}).evidence()
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func init() {
 			{Name: "nth", Unit: Number, Default: "1", Min: "0", Max: "1000000",
 				Means: "which of these messages of the request; 0: one in the background"},
 			{Name: "times", Unit: Number, Default: "1", Min: "1", Max: "100",
-				Means: "the number of requests in a row that get the fault; for fault=refuse, the most errors"},
+				Means: "the number of requests in a row that get the fault; for fault=refuse, the maximum number of errors"},
 			{Name: "error", Unit: Word, Default: steps.Unset, Words: append([]string{steps.Unset}, steps.Errors...),
 				Means: "for fault=refuse; any: the first of these that the request can get"},
 			{Name: "within", Unit: Duration, Default: steps.Brief.String(), Min: "1ms", Max: "10m",
@@ -39,7 +39,7 @@ func init() {
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
-				return errors.New("sender and receiver name the services, so name no target")
+				return errors.New("sender and receiver name the services, so omit the target")
 			}
 			_, err := steps.ParseStrike(f.Params)
 			return err
@@ -78,7 +78,7 @@ type atStep struct {
 func (a *atStep) Apply(_ context.Context, i *Injection) error {
 	a.injection = i
 	if _, ok := harness.Capability[stepStriker](i.System); !ok {
-		return fmt.Errorf("only a run can execute the requests of an application: %w", harness.ErrUnsupported)
+		return fmt.Errorf("only a run can send an application's requests: %w", harness.ErrUnsupported)
 	}
 	return nil
 }
@@ -126,14 +126,14 @@ func (a *atStep) Verify(i *Injection, f *Findings) {
 
 	switch {
 	case len(a.trials) == 0:
-		f.Met(false, "the lab knows no such step")
+		f.Met(false, "no such step was seen")
 	case len(struck) == 0:
 		f.Met(false, "inconclusive: %s", a.trials[0].Evidence)
 	case len(a.trials) > 1:
 		f.Require(!slices.ContainsFunc(a.trials, func(t steps.Trial) bool { return t.Cut }), "some steps were not tried, because requests failed")
 		f.Say("%d of %s got their fault", len(struck), humanize.Count(len(a.trials), "step"))
 	case struck[0].Strike.Acts() > 1:
-		f.Met(struck[0].Struck == struck[0].Strike.Times, "too few requests have reached the step")
+		f.Met(struck[0].Struck == struck[0].Strike.Times, "too few requests reached the step")
 		f.Say("%s, in %s", struck[0].Evidence, humanize.Count(struck[0].Struck, "request"))
 	default:
 		f.Say("%s", struck[0].Evidence)

@@ -16,13 +16,13 @@ import (
 )
 
 var signalParam = Param{Name: "signal", Unit: Word, Default: "KILL", Words: []string{"KILL", "TERM"},
-	Means: "KILL: the process ends at once; TERM: it can close its files first; a container is stopped as by docker stop"}
+	Means: "KILL: the process exits immediately; TERM: it can close its files first; a container is stopped as by docker stop"}
 
 const killedExit = 128 + int(syscall.SIGKILL)
 
 // ErrIgnoresTerm means that a process has outlived SIGTERM, but not SIGKILL. Linux gives the first process of a container only the
 // signals for which it has a handler: pid_namespaces(7).
-var ErrIgnoresTerm = errors.New("the process did not end after SIGTERM; " +
+var ErrIgnoresTerm = errors.New("the process did not exit after SIGTERM; " +
 	"in a container, it needs a handler for this signal, or `init: true`")
 
 func (f Fault) signal() syscall.Signal {
@@ -121,7 +121,7 @@ func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) 
 }
 
 func awaitExit(ctx context.Context, i *Injection, node string) (p harness.Probe, err error) {
-	err = poll(ctx, "the process still runs", func() (_ bool, err error) {
+	err = poll(ctx, "the process is still running", func() (_ bool, err error) {
 		p, err = i.Cluster.Probe(ctx, node)
 		return p.State == harness.Exited, err
 	})
@@ -140,7 +140,7 @@ func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 	}
 
 	if i.stops.killed(node) && rule.Grace >= 0 {
-		f.Say("%s still ran %v after %s, so it was killed, as by docker stop, and did not stop cleanly", node, rule.Grace, name)
+		f.Say("%s did not stop cleanly: it was still running %v after %s, so it was killed, as docker stop does", node, rule.Grace, name)
 		return
 	}
 
@@ -148,8 +148,8 @@ func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 	ownCode := exit > 0 && exit < 128
 	chosen := exit == 0 || free && ownCode
 	explained := exit == 128+int(rule.Signal) || chosen && rule.Signal != syscall.SIGKILL
-	f.Require(explained, "%s ended with exit code %d, not by %s", node, exit, name)
+	f.Require(explained, "%s exited with code %d, not from %s", node, exit, name)
 	if rule.Signal != i.Fault.signal() {
-		f.Say("%s got its stop signal %s", node, name)
+		f.Say("%s received its stop signal %s", node, name)
 	}
 }

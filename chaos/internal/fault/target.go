@@ -75,7 +75,7 @@ func ParseTarget(s string) (Target, error) {
 			if known && rolePattern.MatchString(name) {
 				hint += fmt.Sprintf(" (a service with this name is [%s]%s)", name[:1], name[1:])
 			}
-			return "", fmt.Errorf("%w %q is not known; %s", ErrTarget, s, hint)
+			return "", fmt.Errorf("%w %q is unknown; %s", ErrTarget, s, hint)
 		}
 		if slices.Contains(names[:i], name) {
 			return "", fmt.Errorf("%w %q names %s twice", ErrTarget, s, name)
@@ -168,7 +168,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		return pick(t, free, n/2+1, rng)
 	case Follower:
 		if v.Leader == "" {
-			return nil, fmt.Errorf("%w %s: there is no leader, so the followers are not known", ErrTarget, t)
+			return nil, fmt.Errorf("%w %s: there is no leader, so the followers are unknown", ErrTarget, t)
 		}
 		return pick(t, sets.Except(free, []string{v.Leader}), 1, rng)
 	}

@@ -22,18 +22,18 @@ const Transfer Kind = "transfer"
 
 func init() {
 	Register(Type{
-		Kind: Transfer, Does: "transfers the leadership to another node", Target: Leader,
+		Kind: Transfer, Does: "transfers leadership to another node", Target: Leader,
 		// A leader may refuse writes while it waits for its successor (Ongaro's thesis, section 3.10).
 		Impact: Impact{SlowClients: triesLost},
 		Params: []Param{{Name: "first", Unit: Word, Default: "working", Words: []string{"working", lost},
-			Means: "with lost, a node that another fault has cut off or stopped gets the first three offers; needs a command transfer"}},
+			Means: "with lost, a node that another fault has isolated or stopped gets the first three offers; needs a transfer command"}},
 		Uses: func(f Fault, s harness.System) ([]control.Ability, error) {
 			if s != nil && harness.Performs(s, harness.TransferTask) {
 				return nil, nil
 			} else if s != nil && triesLost(f) {
-				return nil, fmt.Errorf("%s has no command transfer that names the next leader: %w", s.Name(), harness.ErrUnsupported)
+				return nil, fmt.Errorf("%s has no transfer command that names the next leader: %w", s.Name(), harness.ErrUnsupported)
 			}
-			return usesSystem[harness.Transferrer]("way to transfer the leadership, such as a command transfer")(f, s)
+			return usesSystem[harness.Transferrer]("way to transfer leadership, such as a transfer command")(f, s)
 		},
 		Draws: []string{"transfer leader"}, Timeout: changeTimeout,
 		Check: func(f Fault) error {
@@ -74,7 +74,7 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	others := slices.DeleteFunc(sets.Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
 	others = i.Commands.Roster().Record().With(others, roster.Voter)
 	if len(others) == 0 {
-		return errors.New("no other node can lead")
+		return errors.New("no other node can become the leader")
 	}
 
 	first := i.Random.IntN(len(others))
@@ -133,7 +133,7 @@ func anotherLeads(ctx context.Context, i *Injection) error {
 	statuses, _, _ := polling.InspectAll(ctx, i.Cluster, i.System) // a node that does not answer is no reason to give up
 	for _, node := range sets.Except(i.Members, i.Nodes) {
 		if s, found := statuses[node]; found && s.Role == "leader" && s.Term > i.Term {
-			return fmt.Errorf("each offer failed, and %s leads in term %d", node, s.Term)
+			return fmt.Errorf("every transfer attempt failed, and %s is the leader in term %d", node, s.Term)
 		}
 	}
 	return nil
@@ -143,12 +143,12 @@ func (*transfer) Heal(context.Context, *Injection) error { return nil }
 
 func (t *transfer) Verify(i *Injection, f *Findings) {
 	if t.offered > 0 {
-		f.Say("the leadership was offered %s to %s, which another fault had hit", humanize.Count(t.offered, "time"), t.lost)
+		f.Say("leadership was offered %s to %s, which another fault had hit", humanize.Count(t.offered, "time"), t.lost)
 	}
 	if t.to == "" {
 		f.Require(false, "no leader is known after the transfer from %s", i.Leader)
 		return
 	}
-	f.At(i.Leader, t.to != i.Leader && t.now.Term > i.Term, "%s still leads in term %d", i.Leader, i.Term)
-	f.Say("%s led in term %d, and %s in term %d", i.Leader, i.Term, t.to, t.now.Term)
+	f.At(i.Leader, t.to != i.Leader && t.now.Term > i.Term, "%s is still the leader in term %d", i.Leader, i.Term)
+	f.Say("leadership moved from %s (term %d) to %s (term %d)", i.Leader, i.Term, t.to, t.now.Term)
 }

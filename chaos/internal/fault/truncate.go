@@ -8,9 +8,9 @@ const Truncate Kind = "truncate"
 
 func init() {
 	registerLink(Type{
-		Kind: Truncate, Does: "ends each TCP connection after a number of bytes in one direction",
+		Kind: Truncate, Does: "closes each TCP connection after a number of bytes in one direction",
 		Params: []Param{{Name: "after", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
-			Means: "bytes that the receiver gets before the connection ends"},
+			Means: "bytes that the receiver gets before the connection closes"},
 			spreadParam("`after` is the mean; any byte can be the last, and half of the connections end with a reset")},
 	}, control.BreakLinks, func(f Fault) control.Shape {
 		return control.Shape{EndAfter: uint64(f.Value("after")), Spread: f.spreads()}

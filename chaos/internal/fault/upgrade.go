@@ -25,14 +25,14 @@ const Upgrade Kind = "upgrade"
 
 func init() {
 	Register(Type{
-		Kind: Upgrade, Does: "restarts nodes with another build, one after the other, each when the previous one is ready",
+		Kind: Upgrade, Does: "restarts nodes with a different build, one at a time, waiting for each to be ready",
 		Impact: Impact{Nodes: Restarting}, Uses: uses(control.ChangeBuild), Target: All,
 		Params: []Param{
 			{Name: "to", Unit: Word, Default: string(control.NewBuild), Words: []string{string(control.NewBuild), string(control.OldBuild)},
 				Means: "the build that the restarted nodes run; a node may refuse the old build if its log says why"},
 			{Name: "signal", Unit: Word, Default: "TERM", Words: signalParam.Words, Means: signalParam.Means},
 			{Name: "mixed", Unit: Duration, Default: "1s", Min: "0s", Max: "10m",
-				Means: "time between two restarts; clients then use a cluster with both builds"},
+				Means: "time between restarts, during which clients use a mixed-version cluster"},
 		},
 		New: func() Action { return &upgrade{} },
 	})
@@ -194,7 +194,7 @@ func startWith(ctx context.Context, i *Injection, node string, b control.Build) 
 
 // errEndedByItself means that a process ended without a signal from the lab. A process that ends by itself is a failure of the
 // tested system.
-var errEndedByItself = errors.New("the process ended by itself")
+var errEndedByItself = errors.New("the process exited unexpectedly")
 
 // refusalAfter is the time after which awaitStarted looks for a refusal in the logs of all nodes. A refusal is a log line that
 // says that a build is too old.
@@ -282,7 +282,7 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 	changed, refused := 0, false
 	var now program
 	for _, d := range u.done {
-		f.At(d.node, d.ended.State == harness.Exited, "%s had not ended", d.node)
+		f.At(d.node, d.ended.State == harness.Exited, "%s did not exit", d.node)
 		i.verifyExit(f, d.node, d.ended.Exit)
 		f.Require(another(i.Seen.Before[d.node], i.Seen.After[d.node]), "%s was not restarted", d.node)
 
@@ -308,10 +308,10 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 	}
 
 	if to == control.OldBuild && changed == 0 && !refused && len(u.done) > 0 {
-		f.Skip("every node ran the old build already")
+		f.Skip("every node was already running the old build")
 	}
 	if now.id != "" {
-		f.Say("%s restarted, %d of them with another build than before; they run %s", humanize.Count(len(u.done), "node"), changed, now)
+		f.Say("%s restarted, %d of them with a different build; now running %s", humanize.Count(len(u.done), "node"), changed, now)
 	}
 }
 

@@ -35,7 +35,7 @@ func checkSkew(f Fault) error {
 	case by%time.Second != 0:
 		return fmt.Errorf("by=%v must be whole seconds", by)
 	case by != 0 && isRandom:
-		return errors.New("give either by or up-to")
+		return errors.New("set either by or up-to, not both")
 	}
 	return nil
 }
@@ -97,12 +97,12 @@ func (*wallClock) Heal(ctx context.Context, i *Injection) error {
 func (w *wallClock) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		used := w.used[node]
-		f.MetAt(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; "+
+		f.MetAt(node, used.Reads > 0, "%s was not seen to read the wall clock during the fault; "+
 			"reads that bypass the vDSO are not counted", node)
-		f.Say("the wall clock of %s was off by %v, and %s read it %d times", node, w.by[node], node, used.Reads)
+		f.Say("%s's wall clock was off by %v, and %s read it %d times", node, w.by[node], node, used.Reads)
 		if used.Waits {
 			f.waits = true
-			f.Say("%s also waits until certain times; the kernel compares them with the correct time, "+
+			f.Say("%s also sleeps until absolute deadlines, which the kernel compares with the correct time, "+
 				"so these waits were too long or too short", node)
 		}
 	}

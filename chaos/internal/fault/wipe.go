@@ -14,7 +14,7 @@ const Wipe Kind = "wipe"
 
 func init() {
 	Register(Type{
-		Kind: Wipe, Does: "kills the node and deletes its data; it joins again as a new node",
+		Kind: Wipe, Does: "kills the node and deletes its data; it rejoins as a new node",
 		Impact: Impact{Nodes: Ended, Members: Rejoins}, Uses: usesWipe, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"wipe follower"},
 		New:   func() Action { return &wiping{} },
@@ -80,8 +80,8 @@ func (w *wiping) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		killed := w.killed[node]
 		f.Require(killed.State == harness.Exited && killed.Exit == killedExit,
-			"%s was not ended by SIGKILL before its data were deleted", node)
-		f.Require(i.Seen.During[node].State == harness.Exited, "%s had not ended during the fault", node)
+			"%s was not killed by SIGKILL before its data was deleted", node)
+		f.Require(i.Seen.During[node].State == harness.Exited, "%s did not exit during the fault", node)
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
 	}
 }

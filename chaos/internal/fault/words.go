@@ -106,11 +106,11 @@ func namedBy(s chain.Step) (Fault, error) {
 			words = append(words, string(m.Word))
 		}
 		hint := suggest.Hint(string(kind), words, "see "+ownname.Command()+" list")
-		return Fault{}, fmt.Errorf("%q is no action and no type of fault; %s", kind, hint)
+		return Fault{}, fmt.Errorf("%q is neither an action nor a fault type; %s", kind, hint)
 	case kind == Chain, kind == Idle:
-		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the chain directs the clients", kind)
+		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the plan controls the clients", kind)
 	case s.Timed && kind.needsCalm():
-		return Fault{}, fmt.Errorf("%s waits for the cluster, so it cannot have a time in a storm", kind)
+		return Fault{}, fmt.Errorf("%s waits for the cluster, so it cannot be timed with at=", kind)
 	}
 	return ParseFault(fmt.Sprintf("%s %s %s", kind, cmp.Or(targetOfWord[s.Node], Target(s.Node)), s.Params))
 }
@@ -138,14 +138,14 @@ func parsePlan(text string) (chain.Plan, error) {
 		}
 		named, err := namedBy(step)
 		if err != nil {
-			return nil, fmt.Errorf("the item %q of the plan: %w", item[0], err)
+			return nil, fmt.Errorf("plan item %q: %w", item[0], err)
 		}
 
 		synonym, found := synonymOf(step, named)
 		if found {
 			copy(item, synonym)
 		} else if step.AtDisk() {
-			return nil, fmt.Errorf("the item %q of the plan: only crash, power-cut, disk-error and disk-hang, without parameters, "+
+			return nil, fmt.Errorf("plan item %q: only kill, power-cut, disk-error and disk-hang, without parameters, "+
 				"can wait for a disk call", item[0])
 		}
 	}

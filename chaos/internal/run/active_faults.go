@@ -273,7 +273,7 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 
 	changesMembers := f.Fault.Kind.Type().Impact.Members != fault.Unchanged
 	if changesMembers && !f.Quorum && len(a.inForce) > 0 {
-		return fmt.Errorf("%w: during %s, no majority could commit the membership change", errNotNow, humanize.Fault(f.Fault.String()))
+		return fmt.Errorf("%w: no quorum to commit the membership change", errNotNow)
 	}
 	a.inForce = append(a.inForce, f.Record)
 	return nil
@@ -302,12 +302,12 @@ func (a *activeFaults) barred(kind fault.Kind, leaving []string) map[string]stri
 			continue
 		}
 		for _, node := range o.Nodes {
-			barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, humanize.Fault(o.Fault.String()))
+			barred[node] = fmt.Sprintf("fault #%d (%s) is active", o.Number, humanize.Fault(o.Fault.String()))
 		}
 	}
 
 	for _, node := range leaving {
-		barred[node] = "a fault that will remove this node is in force"
+		barred[node] = "an active fault will remove this node"
 	}
 	return barred
 }

@@ -65,7 +65,7 @@ func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 
 // Burst executes the fault `burst`.
 func (t tapped) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
-	defer t.services.waiting("the application to work off the burst", t.services.watch.Waits)()
+	defer t.services.waiting("the application to drain the burst's backlog", t.services.watch.Waits)()
 	return t.services.watch.Burst(ctx, number, limits)
 }
 
@@ -114,7 +114,7 @@ func (p *services) start(ctx context.Context, _ *startingSystem) error {
 }
 
 func (p *services) learn(ctx context.Context) error {
-	p.say("the services work; the lab now watches them without faults, until they show nothing new")
+	p.say("the services are up; recording their baseline without faults")
 	defer p.waiting("the baseline", p.watch.Waits)()
 	return p.watch.Learn(ctx)
 }
@@ -136,7 +136,7 @@ func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (err e
 	}
 	p.load.Phase(warmUp)
 
-	defer p.waiting("the application to work before the first fault", p.watch.Waits)()
+	defer p.waiting("the application to be healthy before the first fault", p.watch.Waits)()
 	defer p.dropJobs()
 	if err := p.watch.WarmUp(ctx, p.StartTimeout); ctx.Err() == nil {
 		return err
@@ -187,20 +187,20 @@ func (p *services) recover(ctx context.Context, t *scheduledFault, healed error)
 		return
 	}
 
-	done := p.waiting("the services to work again", p.watch.Waits)
+	done := p.waiting("the services to recover", p.watch.Waits)
 	outcome := p.watch.Recover(ctx, t.Number)
 	done()
 
 	for _, d := range outcome.Damage {
-		p.say("the check %q has failed, but later requests are right, so the run goes on: %s", d.Check, humanize.Printable(d.Brief()))
+		p.say("check %q failed, but later requests are correct, so the run continues: %s", d.Check, humanize.Printable(d.Brief()))
 	}
 
 	switch {
 	case len(outcome.Damage) > 0:
 	case outcome.Recovered && outcome.Observed:
-		p.say("the baseline was back %v after the heal of #%d", humanize.Duration(outcome.Took), t.Number)
+		p.say("back to baseline %v after #%d healed", humanize.Duration(outcome.Took), t.Number)
 	case outcome.Recovered:
-		p.say("nothing failed after the heal of #%d, but its target shows no sign of work", t.Number)
+		p.say("nothing failed after #%d healed, but its target shows no activity", t.Number)
 	}
 	for _, trouble := range outcome.Troubles {
 		p.say("not recovered: %s", humanize.Printable(trouble.String())) // the verdict names the faults that may be to blame
@@ -228,7 +228,7 @@ func (p *services) extend(ctx context.Context) bool {
 
 	longer, err := schedule.ParseSchedule(strings.NewReader(order.Schedule))
 	if err != nil {
-		p.say("the hunt has sent a wrong schedule: %s", humanize.OneLine(err))
+		p.say("the hunt sent an invalid schedule: %s", humanize.OneLine(err))
 		return false
 	}
 	p.Schedule.Events = longer.Events
@@ -241,7 +241,7 @@ func (p *services) endSchedule(context.Context, time.Duration, []string) string 
 }
 
 func (p *services) settle(ctx context.Context) {
-	defer p.waiting("the last look at the services and the invariants", p.watch.Waits)()
+	defer p.waiting("the final check of the services and invariants", p.watch.Waits)()
 	p.watch.Settle(ctx, p.stopLoad, p.Cluster.Start)
 	p.record.Healed = &verdict.Healed{Problems: p.active.unhealed}
 }

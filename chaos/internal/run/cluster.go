@@ -202,7 +202,7 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 
 	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
-	started := p.waiting(fmt.Sprintf("the first answer to each client, at most %v", p.StartTimeout), p.lastErrors)
+	started := p.waiting(fmt.Sprintf("each client's first reply, at most %v", p.StartTimeout), p.lastErrors)
 	p.awaitCondition(starting, p.load.Started)
 	started()
 	sleep.For(ctx, p.WarmUp)

@@ -40,8 +40,8 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 		}
 
 		age += controlSlack
-		p.say("this is only a weak sign, so a new copy now runs without faults for %v", age.Round(time.Second))
-		done := p.waiting(fmt.Sprintf("the run without faults, which lasts %v after its start", age.Round(time.Second)), nil)
+		p.say("the evidence is weak, so a fresh copy will run without faults for %v", age.Round(time.Second))
+		done := p.waiting(fmt.Sprintf("the run without faults, which takes %v after startup", age.Round(time.Second)), nil)
 		baseline, failed := t.control(ctx, seen.Baseline, age)
 		done()
 		if failed != nil {
@@ -54,7 +54,7 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 			break
 		}
 
-		p.say("the project shows this sign without faults too; the run begins again")
+		p.say("the project also does this without faults; restarting the run")
 		if err := t.clearDir(); err != nil {
 			return p, err
 		}

@@ -75,7 +75,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	switch {
 	case len(waits) == 0:
 	case p.diverged():
-		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which waiting cannot fix"}
+		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at the same applied index, which waiting cannot fix"}
 	case errors.Is(context.Cause(ctx), errDecided):
 		return &verdict.Converged{Nodes: c.Nodes, Unreported: errDecided.Error()}
 	default:
@@ -94,7 +94,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	if status.Hash != "" {
 		hash = " and state hash " + status.Hash
 	}
-	p.say("healed: all %d nodes have applied index %s%s after %v",
+	p.say("converged: all %d nodes reached applied index %s%s in %v",
 		c.Nodes, humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
 	return c
 }
@@ -167,7 +167,7 @@ func (p *run) notRunning(ctx context.Context) string {
 	processes, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without an answer is missing
 	for _, node := range nodes {
 		if processes[node].State != harness.Running {
-			return node + " does not run"
+			return node + " is not running"
 		}
 	}
 	return ""
@@ -214,7 +214,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	case models.IsEventual(p.Workload.Promise):
 		p.awaitAgreement(limited, f)
 	case len(final.differ.reads) > 0:
-		p.say("the nodes returned different values for %s, so the lab reads them again", humanize.Count(len(final.differ.reads), "key"))
+		p.say("the nodes returned different values for %s; reading them again", humanize.Count(len(final.differ.reads), "key"))
 		p.readAgain(limited, final.differ.reads, time.Millisecond, f)
 	}
 
@@ -241,7 +241,7 @@ func (p *run) readLogs(ctx context.Context) {
 	var missing []string
 	for _, node := range control.Names(p.Cluster) {
 		if err := failed[node]; err != nil {
-			missing = append(missing, fmt.Sprintf("the log of %s could not be read: %s", node, humanize.Error(err)))
+			missing = append(missing, fmt.Sprintf("cannot read %s's log: %s", node, humanize.Error(err)))
 		}
 	}
 	p.record.NoRaftLogs = strings.Join(missing, "; ")

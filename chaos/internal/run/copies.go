@@ -43,7 +43,7 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 		return c
 	}
 
-	defer p.waiting(fmt.Sprintf("the copies of the nodes to be equal, at most %v", c.Bound), nil)()
+	defer p.waiting(fmt.Sprintf("the replicas to converge, at most %v", c.Bound), nil)()
 	keys = slices.Sorted(slices.Values(keys))
 	for pause := pollInterval; ctx.Err() == nil; pause = min(2*pause, c.Bound/10) {
 		last := p.recorder.Now()-c.From >= c.Bound
@@ -121,7 +121,7 @@ func (p *run) peek(ctx context.Context, client harness.Client, op linearizabilit
 	op.ID = int64(p.recorder.Counts().Operations) + p.peeked // a client program must not see an id twice
 	switch r := client.Do(ctx, op); {
 	case r.Outcome != linearizability.OK:
-		return "", fmt.Errorf("the copy of %s could not be read: %s", op.Node, cmp.Or(r.Error, string(r.Outcome)))
+		return "", fmt.Errorf("cannot read the replica on %s: %s", op.Node, cmp.Or(r.Error, string(r.Outcome)))
 	case r.Got == nil:
 		return "nothing", nil
 	default:

@@ -60,7 +60,7 @@ func (p *run) untilDecided(ctx context.Context) (undecided context.Context, stop
 	watcher.Go(func() {
 		decision = p.awaitDecision(undecided)
 		if decision != nil {
-			p.say("the check %q has failed, so the lab skips any remaining faults and waits", decision.Check)
+			p.say("check %q failed; skipping the remaining faults and waits", decision.Check)
 			end(errDecided)
 		}
 	})

@@ -81,16 +81,16 @@ func (a replica) difference(b replica) string {
 	for _, key := range namesOf(a.Keys, b.Keys) {
 		switch {
 		case a.Keys[key] == nil:
-			return fmt.Sprintf("%s has the key %s, and %s lacks it", b.node, key, a.node)
+			return fmt.Sprintf("%s has key %s, but %s does not", b.node, key, a.node)
 		case b.Keys[key] == nil:
-			return fmt.Sprintf("%s has the key %s, and %s lacks it", a.node, key, b.node)
+			return fmt.Sprintf("%s has key %s, but %s does not", a.node, key, b.node)
 		}
 
 		for _, field := range namesOf(a.Keys[key], b.Keys[key]) {
 			own := cmp.Or(a.Keys[key][field], "none")
 			other := cmp.Or(b.Keys[key][field], "none")
 			if own != other {
-				return fmt.Sprintf("the key %s differs in the field %s: %s has %.60s, %s has %.60s", key, field, a.node, own, b.node, other)
+				return fmt.Sprintf("key %s differs in field %s: %s has %.60s, %s has %.60s", key, field, a.node, own, b.node, other)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func (p *run) awaitAgreement(ctx context.Context, f *verdict.FinalReads) {
 		left = bound - waited - pause
 		ops, reads = p.unsettled(judging, append(ops, done...))
 	}
-	p.say("the final reads have waited %v for the nodes to agree", humanize.Duration(f.To-began))
+	p.say("the final reads waited %v for the nodes to agree", humanize.Duration(f.To-began))
 }
 
 // unsettled returns the operations on the keys for which the checkers need more time, and a final read of each of these keys. After

@@ -53,7 +53,7 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 			e.Fault = named
 		}
 		if f.Leader != "" {
-			comment += fmt.Sprintf("; %s led in term %d", f.Leader, f.Term)
+			comment += fmt.Sprintf("; %s was the leader in term %d", f.Leader, f.Term)
 		}
 
 		s.Events = append(s.Events, e)

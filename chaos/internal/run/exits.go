@@ -22,7 +22,7 @@ import (
 // declaredExits reads Test.Exits, and what the adapter expects.
 func (t Test) declaredExits() (d exits.Declarations, err error) {
 	if t.Exits != "" && isApplication(t.System) {
-		return d, fmt.Errorf("%w: exits has no effect on an application, only on the nodes of a cluster", control.ErrOption)
+		return d, fmt.Errorf("%w: exits applies only to a cluster, not to an application", control.ErrOption)
 	}
 
 	d.Deliberate, err = exits.Compile(t.Exits)
@@ -95,7 +95,7 @@ func (p *run) reviveExcused(ctx context.Context) {
 			continue
 		}
 
-		p.say("%s; the lab starts it again", p.exits.Last(ctx, node))
+		p.say("%s; restarting it", p.exits.Last(ctx, node))
 		noteStarted := p.exits.NoteStart(ctx, node)
 		err = p.Cluster.Start(ctx, node)
 		noteStarted()

@@ -43,7 +43,7 @@ func (p *run) keepFailover(f fault.Record, took time.Duration) {
 
 	isFirst := p.pace.measured(took)
 	if isFirst && took > usualElection {
-		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
+		p.say("the election took %v, so the faults and timeouts are extended", humanize.Duration(took))
 	}
 }
 

@@ -131,7 +131,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	return failed
 }
 
-var errFullDisk = errors.New("the disk with the results is full; free some space, or choose another directory with --out")
+var errFullDisk = errors.New("the output disk is full; free some space, or choose another directory with --out")
 
 func isFullDisk(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
@@ -155,7 +155,7 @@ func (p *run) clientEnds() string {
 	if times == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s; the last error: %s", humanize.Count(times, "time"), humanize.OneLine(last))
+	return fmt.Sprintf("%s; last error: %s", humanize.Count(times, "time"), humanize.OneLine(last))
 }
 
 // describe adds to the record what the lab knows about the test: its options, its cluster and its limits.
@@ -173,7 +173,7 @@ func (p *run) describe() {
 
 	r.Verdict = verdict.Unknown
 	r.ExitCode = verdict.ExitUnknown
-	r.Reason = "the run is not judged yet"
+	r.Reason = "the run has not been checked yet"
 
 	r.Seed = p.Schedule.Seed
 	r.Schedule = strings.Split(strings.TrimSpace(p.Schedule.String()), "\n")
@@ -261,7 +261,7 @@ func (t Test) untilDeadline(ctx context.Context) (context.Context, context.Cance
 	return context.WithDeadlineCause(ctx, t.Deadline.Add(-reportTime), errNoTimeLeft)
 }
 
-var errNoTimeLeft = errors.New("there was no time left before the deadline of the test")
+var errNoTimeLeft = errors.New("no time was left before the test's deadline")
 
 // inTime runs one step of the clean-up. If ctx has a deadline, inTime waits for the step at most half of the remaining time, so that
 // the next steps have time too. The step then continues in the background, because some backends ignore the end of their context.
@@ -329,7 +329,7 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 	defer cancel()
 	c.Left, err = cluster.Leftovers(ctx)
 	if err != nil {
-		p.active.blameLab(err, "looking for containers, processes and files of the run")
+		p.active.blameLab(err, "looking for leftover containers, processes and files")
 		c.Error = humanize.Error(err)
 	}
 	return c

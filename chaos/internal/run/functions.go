@@ -110,7 +110,7 @@ func (p *run) awaitFunctions(ctx context.Context) {
 
 	ctx, cancel := context.WithTimeout(ctx, bound+bounds.Client)
 	defer cancel()
-	defer p.waiting("each function to work at each node", p.lastErrors)()
+	defer p.waiting("every operation to succeed on every node", p.lastErrors)()
 	p.awaitCondition(ctx, func() bool {
 		for _, row := range p.functions.suspects(healed, followersServe) {
 			isTried := p.recorder.Now()-row.To < bounds.Client // the clients may have left the node

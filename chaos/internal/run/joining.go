@@ -31,7 +31,7 @@ func (s joiningSystem) StartsAgain(node string, exit int, log string) {
 
 	if isFirst {
 		lastLine := humanize.Printable(joining.LastWords(log))
-		p.say("%s ended with code %d while the cluster formed, so the lab starts it again: %s", node, exit, lastLine)
+		p.say("%s exited with code %d during bootstrap; restarting it: %s", node, exit, lastLine)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // Schedule.Limit ends only the waits of the lab. It interrupts no action of a fault, such as a change of members, because the system would
 // then be blamed for what the lab has left half done.
 
-var errLimit = errors.New("the run has reached its limit")
+var errLimit = errors.New("the run reached its time limit")
 
 // withinLimit returns a context that ends at the limit of the schedule.
 func (p *run) withinLimit(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -31,6 +31,6 @@ func (p *run) untilLimit(wait time.Duration) time.Duration {
 func (p *run) noteLimit(limited context.Context) {
 	if errors.Is(context.Cause(limited), errLimit) {
 		p.record.LimitReached = p.Schedule.Limit
-		p.say("the schedule has reached its limit of %v, so the lab has ended the faults", p.Schedule.Limit)
+		p.say("the schedule reached its %v time limit, so the faults were stopped", p.Schedule.Limit)
 	}
 }

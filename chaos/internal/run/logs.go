@@ -14,7 +14,7 @@ import (
 // harmlessLines reads Test.Harmless.
 func (t Test) harmlessLines() (*regexp.Regexp, error) {
 	if t.Harmless != "" && isApplication(t.System) {
-		return nil, fmt.Errorf("%w: harmless has no effect on an application, only on the logs of a cluster", control.ErrOption)
+		return nil, fmt.Errorf("%w: harmless applies only to a cluster's logs, not to an application", control.ErrOption)
 	}
 
 	pattern, err := panics.Harmless(t.Harmless)

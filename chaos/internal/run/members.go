@@ -62,7 +62,7 @@ func (p *run) checkMembers(ctx context.Context) error {
 	if errors.Is(err, control.ErrEnvironment) {
 		return err
 	}
-	return fmt.Errorf("%w: the lab cannot change the members of %s: %w", control.ErrOption, p.System.Name(), err)
+	return fmt.Errorf("%w: cannot change the membership of %s: %w", control.ErrOption, p.System.Name(), err)
 }
 
 // watchMembers starts a goroutine that puts the nodes of long waits in doubt, and asks about them while a leader serves.

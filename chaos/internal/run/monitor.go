@@ -50,14 +50,14 @@ func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error
 	}
 	if err != nil {
 		p.noMonitor = err
-		p.say("the leader is not known: %s", strings.TrimPrefix(humanize.Error(err), harness.ErrUnsupported.Error()+": "))
+		p.say("the leader is unknown: %s", strings.TrimPrefix(humanize.Error(err), harness.ErrUnsupported.Error()+": "))
 		return nil
 	}
 
 	p.System = system
 	err = p.watch(ctx)
 	if source := inferred.Source(system); source != "" {
-		p.noMonitor = errors.New("the client has no status, and the leader is only inferred from " + source)
+		p.noMonitor = errors.New("the client reports no status, so the leader is only inferred from " + source)
 		p.say("%v", p.noMonitor)
 	}
 	return err

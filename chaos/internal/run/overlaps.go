@@ -84,7 +84,7 @@ func (p *run) awaitEffect(ctx context.Context, outer, inner *scheduledFault) boo
 	if isClosed(inner.effective) {
 		return true
 	}
-	defer p.waiting(fmt.Sprintf("fault #%d to take effect before the heal of #%d", inner.Number, outer.Number), nil)()
+	defer p.waiting(fmt.Sprintf("fault #%d to take effect before #%d heals", inner.Number, outer.Number), nil)()
 
 	beginning, cancel := context.WithTimeout(ctx, innerBeginMax)
 	defer cancel()

@@ -49,7 +49,7 @@ func (p *run) removeKeys(ctx context.Context) error {
 		return nil
 	}
 
-	defer p.waiting("the keys of the run to be deleted", nil)()
+	defer p.waiting("the run's keys to be deleted", nil)()
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 
@@ -60,11 +60,11 @@ func (p *run) removeKeys(ctx context.Context) error {
 			err = remover.RemoveKeys(ctx, endpoint, p.keyPrefix())
 		}
 		if err == nil {
-			p.say("deleted the keys of this run, which began with %s", p.keyPrefix())
+			p.say("deleted this run's keys (prefix %s)", p.keyPrefix())
 			return nil
 		}
 		if !sleep.For(ctx, removalPause) {
-			return errors.New("the keys that begin with " + p.keyPrefix() + " could not be deleted: " + humanize.Error(err))
+			return errors.New("cannot delete the keys with prefix " + p.keyPrefix() + ": " + humanize.Error(err))
 		}
 	}
 }

@@ -274,7 +274,7 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 		case time.Since(began) > bound:
 			return fmt.Errorf("the system was not ready for another fault within %v, according to %s", bound, humanize.List(unready))
 		case !said:
-			p.say("fault #%d %s waits until the system is ready for another fault, according to %s",
+			p.say("fault #%d (%s) delayed: the system is not ready for another fault, according to %s",
 				t.Number, t.event.Fault, humanize.List(unready))
 			said = true
 		}

@@ -56,7 +56,7 @@ func (p *run) clientSystem() harness.System {
 		return padded{p.System, min(p.ValueSize, eventSizeMax)}
 	}
 	if !writesRegisters(p.System, p.Workload) && !slices.Contains(p.Workload.Functions, calls.Update) {
-		p.say("values are not padded, because the workload %s does not write registers", p.Workload.Name)
+		p.say("values are not padded, because the %s workload does not write registers", p.Workload.Name)
 		return p.System
 	}
 	return padded{p.System, p.ValueSize}

@@ -107,13 +107,13 @@ func (p *run) prepareBackend(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	defer p.waiting("the images of the nodes and of the agent", nil)()
+	defer p.waiting("the node and agent images", nil)()
 	return backend.Prepare(ctx, p.System)
 }
 
 func (p *run) startBackend(ctx context.Context, system *startingSystem) (err error) {
 	if err := p.prepareBackend(ctx); err != nil {
-		return fmt.Errorf("the test could not begin: %w", err)
+		return fmt.Errorf("the test could not start: %w", err)
 	}
 
 	defer p.waiting("the nodes to be ready", system.why)()
@@ -125,7 +125,7 @@ func (p *run) startBackend(ctx context.Context, system *startingSystem) (err err
 	case err != nil && isInterrupted(ctx):
 		return fmt.Errorf("interrupted while the cluster was starting: %w", err)
 	case err != nil:
-		return fmt.Errorf("the test could not begin: %w", err) // the cluster may have run before
+		return fmt.Errorf("the test could not start: %w", err) // the cluster may have run before
 	}
 	return p.supported(func(f fault.Fault) error { return f.Supports(p.Cluster, p.System) })
 }
@@ -138,7 +138,7 @@ func (p *run) fitSchedule() error {
 	var cannot []string
 	p.Schedule, cannot = p.Schedule.FittedTo(nodes, services...)
 	for _, text := range cannot {
-		p.say("left out: %s", text)
+		p.say("skipped: %s", text)
 	}
 	return cmp.Or(p.Schedule.Avoids(control.Bystanders(p.Cluster), slices.Concat(nodes, services)), p.Schedule.Fits(nodes, services...))
 }
@@ -193,7 +193,7 @@ func (p *run) awaitCondition(ctx context.Context, met func() bool) {
 func (p *run) settle(ctx context.Context) {
 	if ctx.Err() != nil {
 		if isInterrupted(ctx) {
-			p.say("interrupted: all faults are healed; the lab checks the operations recorded so far")
+			p.say("interrupted: all faults are healed; checking the operations recorded so far")
 		}
 		p.record.Interrupted = true
 		return

@@ -186,7 +186,7 @@ func (p *run) runFault(ctx context.Context, t *scheduledFault) {
 }
 
 // errNotNow means that a new fault must wait until one of the faults in force has ended.
-var errNotNow = errors.New("the faults in force prevent a new fault")
+var errNotNow = errors.New("blocked by active faults")
 
 // awaitTarget selects the targets of a new fault. If the faults in force prevent the new fault, awaitTarget waits until one of them
 // ends, and tries again. For example, a fault on the leader must wait while the cluster has no leader.
@@ -222,7 +222,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		}
 
 		if !waited {
-			p.say("fault #%d %s waits: %s", t.Number, inWords(t.Record), strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
+			p.say("fault #%d (%s) delayed: %s", t.Number, inWords(t.Record), strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
 		}
 		t.obstructed.Store(true)
 		if !closed(ctx, end) {
@@ -412,7 +412,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 
 	if healed == nil {
 		if err := p.slowAgain(ctx, t.Record); err != nil && ctx.Err() == nil {
-			p.say("a disk is not slow any more after fault #%d: %s", t.Number, humanize.Error(err))
+			p.say("a disk is no longer slow after fault #%d: %s", t.Number, humanize.Error(err))
 		}
 	}
 	t.Unsettled = t.awaited() || p.active.disturbed(t.Number)
@@ -423,7 +423,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	evidence := cmp.Or(t.Evidence.Short, t.Evidence.Says)
 	proven := sets.Filter(t.Parts, func(part fault.Record) bool { return part.Evidence.Outcome == fault.Verified })
 	if len(proven) > 1 { // the verdict counts each of them
-		evidence += fmt.Sprintf("; %d faults in all", len(proven))
+		evidence += fmt.Sprintf("; %d faults in total", len(proven))
 	}
 	if t.untriggered != "" {
 		evidence += "; " + t.untriggered
@@ -435,7 +435,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 
 func (p *run) noteUnhealed(t *scheduledFault, why error) {
 	t.Unhealed = true
-	problem := fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, humanize.Fault(t.Fault.String()), humanize.Error(why))
+	problem := fmt.Sprintf("fault #%d (%s) may still be active: %s", t.Number, humanize.Fault(t.Fault.String()), humanize.Error(why))
 
 	p.active.mu.Lock()
 	defer p.active.mu.Unlock()
@@ -495,7 +495,7 @@ func (p *run) writeJournal(t *scheduledFault, step fault.Step, failed error) err
 	err := p.journal.Write(e)
 
 	doing := map[fault.Step]string{fault.Intent: "preparing", fault.Applied: "injecting", fault.Observed: "checking", fault.Healed: "healing"}
-	p.active.blameLab(failed, "%s fault #%d (%s) on %s", doing[step], t.Number, t.Fault, strings.Join(t.Nodes, " "))
+	p.active.blameLab(failed, "%s fault #%d (%s) on %s", doing[step], t.Number, humanize.Fault(t.Fault.String()), strings.Join(t.Nodes, " "))
 
 	p.active.mu.Lock()
 	defer p.active.mu.Unlock()

@@ -42,13 +42,13 @@ func (p *run) unserved(ctx context.Context, waited time.Duration) error {
 	unserved := fmt.Sprintf("the nodes are ready, but they served none of %s before the first fault", humanize.Count(tried.Operations, "operation"))
 	stall := p.firstStall(ctx)
 	if stall != "" {
-		return fmt.Errorf("%s. %s; %s (see whether the nodes know and reach each other; if the system starts slowly, set --recovery)",
+		return fmt.Errorf("%s. %s; %s (check that the nodes know and can reach each other; if the system starts slowly, set --recovery)",
 			unserved, stall, p.complaint(ctx))
 	}
 
-	advice := "if raftd demands a token, set --token-file"
+	advice := "if raftd requires a token, set --token-file"
 	if _, program := harness.Capability[interface{ Ended() (int, error) }](p.System); program {
-		advice = "if the client program lacks the functions of this workload, name those that it has, " +
+		advice = "if the client program lacks this workload's operations, list the ones it supports, " +
 			"as in --functions get,put,delete,cas,status"
 	}
 	return fmt.Errorf("%s; %s (%s; if the system starts slowly, set --recovery)", unserved, p.complaint(ctx), advice)
@@ -106,13 +106,13 @@ func (p *run) firstStall(ctx context.Context) string {
 // complaint returns the last error that clients got. If clients got no reason, it returns the end of the log of a node.
 func (p *run) complaint(ctx context.Context) string {
 	if answer := strings.TrimSpace(p.load.LastError()); answer != "" {
-		return "the last answer was: " + answer
+		return "last reply: " + answer
 	}
 	for _, node := range control.Names(p.Cluster) {
 		var log bytes.Buffer
 		if err := p.Cluster.Log(ctx, node, &log); err == nil && len(bytes.TrimSpace(log.Bytes())) > 0 {
-			return fmt.Sprintf("the log of %s ends with: %s", node, cluster.LastLines(log.String()))
+			return fmt.Sprintf("%s's log ends with: %s", node, cluster.LastLines(log.String()))
 		}
 	}
-	return "neither the answers nor the logs of the nodes say why"
+	return "neither the replies nor the node logs say why"
 }

@@ -25,7 +25,7 @@ func (p *run) awaitStatus(ctx context.Context) error {
 	limit := max(firstAnswerMax, 3*pace.Election)
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer p.waiting(fmt.Sprintf("the status of the nodes, at most %v", limit), p.lastStatuses)()
+	defer p.waiting(fmt.Sprintf("every node's status, at most %v", limit), p.lastStatuses)()
 
 	statuses := map[string]harness.Status{}
 	why := ""
@@ -82,7 +82,7 @@ func (p *run) unusable(statuses map[string]harness.Status) string {
 	compares := polling.ReportsState(p.System) == nil
 	_, noAddress := harness.Capability[harness.LeaderReporter](p.System)
 	if len(statuses) == 0 || compares && len(statuses) < len(nodes) {
-		return "the adapter cannot read the status of every node, although no fault has begun"
+		return "the adapter cannot read the status of every node, although no fault has been injected yet"
 	}
 
 	for _, leader := range nodes {
@@ -106,7 +106,7 @@ func (p *run) unusable(statuses map[string]harness.Status) string {
 		}
 
 		if followers > 0 && followers >= len(nodes)/2 {
-			return fmt.Sprintf("Status.Leader of the followers is %q, but must be the address of their leader, %q; "+
+			return fmt.Sprintf("the followers' Status.Leader is %q, but must be the leader's address, %q; "+
 				"if the nodes report only their role and term, implement harness.LeaderReporter", named, leader.Address)
 		}
 	}

@@ -275,7 +275,7 @@ func (t *Test) defaultScenario(ctx context.Context) string {
 // checkOptions returns an error if a field or the adapter has a wrong value, or if the system cannot run the workload.
 func (t *Test) checkOptions() error {
 	if t.Autopilot && isApplication(t.System) {
-		return fmt.Errorf("%w: autopilot has no effect on an application, only on the nodes of a cluster", control.ErrOption)
+		return fmt.Errorf("%w: autopilot applies only to a cluster, not to an application", control.ErrOption)
 	}
 
 	pace := newPace(t.Pace, t.System).now()
@@ -364,7 +364,7 @@ func (t *Test) fits(ctx context.Context) error {
 func (t *Test) supported(possible func(fault.Fault) error) error {
 	for _, e := range t.Schedule.Events {
 		if err := possible(e.Fault); err != nil {
-			return fmt.Errorf("the fault %s is not possible here: %w", e.Fault, err)
+			return fmt.Errorf("the fault %s is not possible here: %w", humanize.Fault(e.Fault.String()), err)
 		}
 	}
 	return nil

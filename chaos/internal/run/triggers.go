@@ -141,7 +141,7 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 		return err
 	default:
 		<-limited.Done()
-		t.untriggered = fmt.Sprintf("the fault began although the lab saw no %s within %v", when.On, when.Within)
+		t.untriggered = fmt.Sprintf("injected anyway, after no %s was seen within %v", when.On, when.Within)
 	}
 
 	if when.After > 0 {

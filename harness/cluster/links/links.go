@@ -158,7 +158,7 @@ func (n *Network) agentFor(ctx context.Context, node string, mu *sync.Mutex) (*a
 		return nil, err
 	}
 	if namespace == "" {
-		return nil, fmt.Errorf("links: %s does not run, so it has no network to change", node)
+		return nil, fmt.Errorf("links: %s is not running, so it has no network to change", node)
 	}
 
 	mu.Lock()

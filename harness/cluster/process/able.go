@@ -41,7 +41,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) control.Abili
 			links[a] = control.Offer{Unset: errSlowLinks}
 		}
 	} else {
-		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; "+
+		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the lab's proxy; "+
 			"pass {proxy} to the nodes in Args or Env, or use containers, or in Go tests set process.Options.Separate, "+
 			"which needs root", harness.ErrUnsupported)
 	}

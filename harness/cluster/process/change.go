@@ -112,7 +112,7 @@ func (c *Cluster) RunningBuild(_ context.Context, node string) (control.Build, s
 	}
 
 	if program == "" {
-		return "", "", fmt.Errorf("process: cannot identify the program of %s: %w", node, err)
+		return "", "", fmt.Errorf("process: cannot identify the binary of %s: %w", node, err)
 	}
 	return "", program, nil
 }
@@ -137,7 +137,7 @@ func (c *Cluster) Leftovers(ctx context.Context) ([]string, error) {
 			continue
 		}
 		for _, pid := range outlivers(m.proc.mark) {
-			left = append(left, fmt.Sprintf("%s started process %d, which did not end with the node", node, pid))
+			left = append(left, fmt.Sprintf("%s started process %d, which did not exit with the node", node, pid))
 		}
 	}
 	return left, nil

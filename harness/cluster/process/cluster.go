@@ -217,7 +217,7 @@ func (c *Cluster) prepare(m *member, node harness.Node, all []harness.Node) erro
 	m.node = node
 	m.spec = c.system.Spec(node, all)
 	if m.spec.Binary == "" {
-		return fmt.Errorf("process: local processes are %w for %s without a program: set Binary, or use containers",
+		return fmt.Errorf("process: local processes are %w for %s without a binary: set Binary, or use containers",
 			harness.ErrUnsupported, c.system.Name())
 	}
 	return nil
@@ -242,7 +242,7 @@ func (c *Cluster) ended(node, action string) (*member, error) {
 	case c.closed:
 		return nil, fmt.Errorf("process: cannot %s %s: the cluster is closed", action, node)
 	case m.proc != nil && !m.proc.ended():
-		return nil, fmt.Errorf("process: cannot %s %s: its process %d still runs; kill it first", action, node, m.proc.pid)
+		return nil, fmt.Errorf("process: cannot %s %s: its process %d is still running; kill it first", action, node, m.proc.pid)
 	}
 	return m, nil
 }
@@ -298,7 +298,7 @@ func (c *Cluster) running(node string) (*process, error) {
 	case err != nil:
 		return nil, err
 	case m.proc == nil || m.proc.ended():
-		return nil, fmt.Errorf("process: %s does not run", node)
+		return nil, fmt.Errorf("process: %s is not running", node)
 	}
 	return m.proc, nil
 }
@@ -375,7 +375,7 @@ func (c *Cluster) signalUntil(ctx context.Context, node string, signal syscall.S
 		case err != nil || probe.State == want:
 			return err
 		case probe.State == harness.Exited:
-			return fmt.Errorf("process: %s has ended and cannot become %s", node, want)
+			return fmt.Errorf("process: %s has exited and cannot become %s", node, want)
 		}
 		select {
 		case <-ctx.Done():

@@ -41,7 +41,7 @@ const nodePort = "8000" // every node has an address of its own, so all can use 
 func newNamespaces() (*namespaces, error) {
 	n := &namespaces{nodes: map[string]*os.File{}, device: fmt.Sprintf("raftlab%08x", rand.Uint32())}
 	n.Network = links.New(n)
-	err := errors.New("the lab does not run as root")
+	err := errors.New("the lab is not running as root")
 	if os.Geteuid() == 0 {
 		n.subnet, err = freeSubnet()
 	}

@@ -73,14 +73,14 @@ func (p *process) wait(ctx context.Context) error {
 	case <-p.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("process: process %d has not ended: %w", p.pid, context.Cause(ctx))
+		return fmt.Errorf("process: process %d has not exited: %w", p.pid, context.Cause(ctx))
 	}
 }
 
 // signal sends a signal to the whole process group, so that the signal also reaches the children of the node.
 func (p *process) signal(signal syscall.Signal) error {
 	if p.ended() {
-		return fmt.Errorf("send %s: process %d has ended", signal, p.pid)
+		return fmt.Errorf("send %s: process %d has exited", signal, p.pid)
 	}
 	if err := syscall.Kill(-p.pid, signal); err != nil {
 		return fmt.Errorf("send %s to process group %d: %w", signal, p.pid, err)

@@ -161,7 +161,7 @@ func (p *process) probe(ctx context.Context) (harness.Probe, error) {
 	for _, pid := range marked(p.mark) {
 		if group, err := syscall.Getpgid(pid); err == nil && group != p.pid {
 			return harness.Probe{}, fmt.Errorf("process: the state of the node is %s, but process %d, "+
-				"which it started in another process group, still runs", probe.State, pid)
+				"which it started in another process group, is still running", probe.State, pid)
 		}
 	}
 	return probe, nil

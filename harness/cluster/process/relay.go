@@ -73,7 +73,7 @@ func (r *relay) serve(from string, client *net.TCPConn) {
 	}
 }
 
-var errSlowLinks = fmt.Errorf("%w: the lab can only cut the links of processes with network namespaces of their own, "+
-	"not slow them down or break connections (process.Options.Separate)", harness.ErrUnsupported)
+var errSlowLinks = fmt.Errorf("%w: the lab can only partition processes that have their own network namespaces, "+
+	"not slow down their links or break connections (process.Options.Separate)", harness.ErrUnsupported)
 
 func (c *Cluster) Separated() bool { return c.own != nil }

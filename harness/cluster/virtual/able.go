@@ -26,7 +26,7 @@ func (b Backend) Abilities() control.Abilities {
 	never := func(why string) control.Offer {
 		return control.Offer{Never: fmt.Errorf("%s: %w", why, harness.ErrUnsupported)}
 	}
-	connections := never("in virtual time, faults cannot reset connections, end them after a number of bytes, or select a port; use processes or containers")
+	connections := never("in virtual time, faults cannot reset connections, close them after a number of bytes, or select a port; use processes or containers")
 
 	return control.Abilities{Backend: "virtual", Offers: map[control.Ability]control.Offer{
 		control.Kill: {}, control.Restart: {}, control.Pause: {}, control.Resize: {}, control.ChangeClocks: {},
@@ -35,7 +35,7 @@ func (b Backend) Abilities() control.Abilities {
 		control.BreakLinks: connections, control.SelectPorts: connections,
 		control.MixPackets:     never("nodes in virtual time are connected by TCP streams, which never reorder or duplicate data"),
 		control.ChangeNames:    never("in virtual time, nodes have no name servers; use containers"),
-		control.KillInSnapshot: never("in virtual time, writing a snapshot takes no time, so no kill can fall into it"),
+		control.KillInSnapshot: never("in virtual time, writing a snapshot takes no time, so a kill cannot interrupt it"),
 	}}
 }
 

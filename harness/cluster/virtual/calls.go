@@ -35,7 +35,7 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 	case m.Op == wire.Refused, m.Op == wire.Ignored:
 		g.noteLimit(m)
 	case m.Op == protocol.SyncedOutside:
-		g.k.limits.Add(fmt.Sprintf("no disk fault hit the files that were synced outside of the volumes, such as in %s", m.Data))
+		g.k.limits.Add(fmt.Sprintf("no disk fault hit the files that were synced outside the volumes, such as in %s", m.Data))
 	case m.Op == wire.Broken:
 		g.giveUp(errors.New(string(m.Data)))
 	case m.Op == wire.Sync, m.Op == wire.SyncAll:

@@ -224,14 +224,14 @@ func (c *Cluster) running(node string) (member, *process, error) {
 			return m, m.proc, nil
 		}
 	}
-	return m, nil, fmt.Errorf("virtual: %s does not run", node)
+	return m, nil, fmt.Errorf("virtual: %s is not running", node)
 }
 
 // idle returns a node, or an error if a process of the node runs.
 func (c *Cluster) idle(node string) (member, error) {
 	m, p, _ := c.running(node)
 	if p != nil {
-		return m, fmt.Errorf("virtual: %s still runs; kill it first", node)
+		return m, fmt.Errorf("virtual: %s is still running; kill it first", node)
 	}
 	return c.member(node)
 }
@@ -330,7 +330,7 @@ func (c *Cluster) Leftovers(context.Context) ([]string, error) {
 func (c *Cluster) unfinished() (left []string) {
 	for _, p := range c.processes() {
 		if ended, _ := p.state(); !ended {
-			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)",
+			left = append(left, fmt.Sprintf("%s (its function did not return within %v after its context was cancelled)",
 				p.host.Name, closingTime))
 		}
 	}

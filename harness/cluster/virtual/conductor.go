@@ -195,8 +195,8 @@ func (k *conductor) stop(guests []*guest) {
 	for _, g := range guests {
 		g.endProcess(syscall.SIGQUIT)
 	}
-	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; "+
-		"the log of each running node ends with the places where it waits", k.setup.StopAt))
+	k.fail(fmt.Errorf("the run was stopped %v after the cluster started, as requested; "+
+		"each running node's log ends with its stack traces", k.setup.StopAt))
 	for _, g := range guests {
 		g.finish(syscall.SIGKILL)
 	}

@@ -19,7 +19,7 @@ func init() {
 	}
 
 	const hook = "test.raftlab"
-	flag.Int(bubble.SeedsFlag, 1, "run each test in virtual time with this number of seeds, on all processors, until one fails")
+	flag.Int(bubble.SeedsFlag, 1, "run each test in virtual time with this number of seeds, on all cores, until one fails")
 	flag.BoolFunc(hook, "define -seeds; raftlab sets this flag itself", func(string) error {
 		long := flag.Lookup(bubble.SeedsFlag)
 		if flag.Lookup("seeds") == nil {

@@ -152,7 +152,7 @@ func (g *guest) executable(ctx context.Context) (string, error) {
 	case <-g.running:
 		return g.process.Executable(), nil
 	case <-g.done:
-		return "", fmt.Errorf("virtual: %s does not run", g.name)
+		return "", fmt.Errorf("virtual: %s is not running", g.name)
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
@@ -242,7 +242,7 @@ func (g *guest) finish(signal syscall.Signal) {
 
 	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
 	if !g.ended() && g.disk != nil && g.failedItself(exit) && time.Since(g.missedAt) < time.Second {
-		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers, unless its log has another cause: %s",
+		g.giveUp(fmt.Errorf("it exited after asking for %s; use containers, unless its log shows another cause: %s",
 			g.missed, g.logEnd()))
 	}
 
@@ -295,7 +295,7 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 	g.process = nil
 
 	if g.machine.Container != nil && len(printed) > 0 && signal != syscall.SIGQUIT { // the programs print through messages
-		g.fail(fmt.Errorf("its supervisor has crashed: %.500s", printed))
+		g.fail(fmt.Errorf("its supervisor crashed: %.500s", printed))
 	}
 	if !g.ended() || signal == syscall.SIGQUIT {
 		_, _ = g.stderr.Write(printed)

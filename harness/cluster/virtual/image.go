@@ -168,7 +168,7 @@ func (c *programs) startIdle(m machine.Machine, log *lines) *guest {
 	g.ended = func() bool { return false }
 	g.end = func(int) {
 		if !k.closing() {
-			g.fail(fmt.Errorf("its supervisor has ended: %s", log.end()))
+			g.fail(fmt.Errorf("its supervisor exited: %s", log.end()))
 		}
 	}
 

@@ -50,7 +50,7 @@ func (g *guest) run(ctx context.Context, args, env []string, stdout, stderr io.W
 	exits := make(chan int, 1)
 	j := &job{stdout: stdout, stderr: stderr, end: func(exit int) { exits <- exit }}
 	if !g.begin("", g.command(args, env), j) {
-		return 0, fmt.Errorf("virtual: %s does not run", g.name)
+		return 0, fmt.Errorf("virtual: %s is not running", g.name)
 	}
 
 	select {

@@ -116,7 +116,7 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 
 func (k *keeper) ended(p *process) {
 	_, exit := p.state()
-	why := fmt.Errorf("%s has ended with code %d: %s", k.machine.Name, exit, p.guest.logEnd())
+	why := fmt.Errorf("%s exited with code %d: %s", k.machine.Name, exit, p.guest.logEnd())
 
 	k.started.decide(nil)
 	k.healthy.decide(why)
@@ -200,9 +200,9 @@ func checkOnce(ctx context.Context, g *guest, h *machine.Health) string {
 	var said containers.Kept
 	switch exit, err := g.run(ctx, h.Args, nil, &said, &said); {
 	case err != nil:
-		return fmt.Sprintf("did not end within %v", h.Timeout)
+		return fmt.Sprintf("did not finish within %v", h.Timeout)
 	case exit != 0:
-		return strings.TrimSuffix(fmt.Sprintf("ended with code %d: %.200s", exit, strings.Join(strings.Fields(said.String()), " ")), ": ")
+		return strings.TrimSuffix(fmt.Sprintf("exited with code %d: %.200s", exit, strings.Join(strings.Fields(said.String()), " ")), ": ")
 	}
 	return ""
 }

@@ -198,7 +198,7 @@ func (b Programs) check() error {
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
 	}
 	if b.Binary == "" && (b.Lab == nil || len(b.Lab.Machines) == 0) {
-		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", control.ErrOption)
+		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a binary from virtual.Build", control.ErrOption)
 	}
 
 	for _, binary := range []string{b.Binary, b.OldBinary} {

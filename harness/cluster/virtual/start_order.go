@@ -70,7 +70,7 @@ func (c *programs) startAfterOthers(ctx context.Context, k *keeper) error {
 
 	for i, s := range awaited {
 		if err := s.await(ctx); err != nil {
-			return fmt.Errorf("virtual: %s waits in vain for %s: %w", k.machine.Name, names[i], err)
+			return fmt.Errorf("virtual: %s gave up waiting for %s: %w", k.machine.Name, names[i], err)
 		}
 	}
 	return c.Start(ctx, k.machine.Name)
@@ -133,7 +133,7 @@ func (c *programs) sortServices() {
 		case err == nil:
 			c.services = append(c.services, name)
 		default:
-			c.bystanders[name] = control.Bystander{Why: "it did not run when the test began", Ran: true}
+			c.bystanders[name] = control.Bystander{Why: "it was not running when the test began", Ran: true}
 		}
 	}
 }

@@ -35,7 +35,7 @@ const (
 	ChangeAddresses Ability = "change the address of a node"
 	// DisturbClients is the ability to delay, lose or break what the lab sends to a node through its proxy.
 	DisturbClients Ability = "disturb the connections of clients"
-	DirectLinks    Ability = "cut links between nodes that do not use the proxy of the lab" // see Node.PeerProxy
+	DirectLinks    Ability = "cut links between nodes that do not use the lab's proxy" // see Node.PeerProxy
 
 	// BreakDisks is the ability to let disk calls fail. SimulateDisks is the ability to control what a disk contains.
 	BreakDisks    Ability = "break disks"

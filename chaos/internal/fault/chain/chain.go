@@ -98,13 +98,13 @@ func New(config Config, plan Plan) (*Chain, error) {
 	var lacks string
 	switch {
 	case !inspects:
-		lacks = "a status with the role and the term of each node"
+		lacks = "a status with each node's role and term"
 	case len(config.Nodes) < NodesMin:
 		lacks = "at least three nodes"
 	case config.Load == nil:
 		lacks = "the clients of a run"
 	case plan.Needs(Messages) && (!tapped || simulated == nil):
-		lacks = "--backend virtual, because it delivers single messages"
+		lacks = "--backend virtual, because it delivers messages one at a time"
 	default:
 		return &Chain{Config: config, plan: plan, inspector: inspector, simulated: simulated, latest: statuses{}, stop: func() {}}, nil
 	}
@@ -168,7 +168,7 @@ func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 func (c *Chain) obstacle() string {
 	switch {
 	case c.record.Broken:
-		return "the connected nodes had no leader that reports a term and takes writes, or a follower did not catch up"
+		return "the connected nodes had no leader that reports a term and accepts writes, or a follower did not catch up"
 	case len(c.voters()) < NodesMin:
 		return "the cluster had fewer than three voters"
 	}
@@ -189,7 +189,7 @@ func (c *Chain) runRound(ctx context.Context) {
 	}
 
 	if len(c.late) > 0 {
-		c.miss("the moment for the late message to %s did not come", c.late[0].To)
+		c.miss("there was no opportunity to deliver the late message to %s", c.late[0].To)
 	}
 	if c.majority == nil {
 		c.noteEach(Heal, sets.Intersect(c.Nodes, slices.Concat(c.faulty(), c.fast())))

@@ -180,7 +180,7 @@ func (c *Chain) pile(ctx context.Context, leader string) {
 
 	taken := slices.DeleteFunc(writes, func(e *errand) bool { return e.Ended() && !succeeded(e) })
 	if len(taken) == 0 {
-		c.miss("%s refused all writes after it was cut off", leader)
+		c.miss("%s rejected all writes after it was isolated", leader)
 		return
 	}
 	c.note(Event{What: Pile, Node: leader, Count: len(taken)})

@@ -174,11 +174,11 @@ func (c *Chain) arrival() time.Duration {
 func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	at := c.resolve(ctx, cmp.Or(s.At, TheLeader))
 	if at == "" || slices.Contains(c.killed(), at) {
-		c.miss("no node could get the command %s", s.Does)
+		c.miss("no node could receive the %s command", s.Does)
 		return
 	}
 	if !c.isSafe(s.Does, node) {
-		c.miss("the command %s was not safe for %s", s.Does, node)
+		c.miss("the %s command was not safe for %s", s.Does, node)
 		return
 	}
 
@@ -256,7 +256,7 @@ func (c *Chain) chooseRemoval(ctx context.Context) string {
 	choices := append(without(without(c.electors, r.Majority...), r.Shared...), r.Shared...)
 	choices = slices.Concat(without(choices, c.members.expelled...), choices)
 	if c.status(ctx, r.Leader).Role != "leader" {
-		c.miss("%s no longer led when it was to remove a node", r.Leader)
+		c.miss("%s lost leadership before it could remove a node", r.Leader)
 		return ""
 	}
 	return choices[0]

@@ -126,7 +126,7 @@ func (c *Chain) links() (all []control.Link) {
 // link gives two nodes the time for a few messages, before the next step lets others take part.
 func (c *Chain) link(ctx context.Context, node, peer string) {
 	if !c.openLink(ctx, node, peer) {
-		c.miss("the action link needs another node from which %s is cut off", node)
+		c.miss("the link action needs another node that %s is partitioned from", node)
 		return
 	}
 	sleep.For(ctx, c.arrival())
@@ -147,7 +147,7 @@ func (c *Chain) openLink(ctx context.Context, node, peer string) bool {
 
 func (c *Chain) lose(ctx context.Context, nodes []string) {
 	if !await(ctx, sampling, func() bool { return c.loseWaiting(ctx, nodes) }) {
-		c.miss("no message waited that could be lost")
+		c.miss("there was no pending message to drop")
 		return
 	}
 	sleep.For(ctx, tick)

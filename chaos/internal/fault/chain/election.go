@@ -190,7 +190,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 		asked = time.Now()
 		if c.findLeader(ctx, e) {
 			if r.Item.Has(Vote) {
-				c.miss("%s led before the lab saw its campaign", r.Leader)
+				c.miss("%s became the leader before its campaign was seen", r.Leader)
 				r.Item = append(Item{Elected}, r.Item[1:]...)
 			}
 			return true
@@ -219,10 +219,10 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 	})
 
 	if wantsSplit {
-		c.miss("no two nodes were candidates in one term")
+		c.miss("no two nodes were candidates in the same term")
 	}
 	if wantsRival {
-		c.miss("no second candidate asked for votes in term %d; pre-vote can prevent that", e.before)
+		c.miss("no second candidate requested votes in term %d; pre-vote can prevent that", e.before)
 	}
 }
 
@@ -278,6 +278,6 @@ func (c *Chain) electUndisturbed(ctx context.Context, e *election) {
 		c.miss("%s elected no leader in %v", strings.Join(r.Majority, " and "), (c.now() - r.From).Round(time.Second))
 		c.stop()
 	case c.plan.Needs(Messages):
-		c.miss("%s was elected only when the lab no longer delivered single messages", r.Leader)
+		c.miss("%s was elected only after the lab stopped delivering messages one at a time", r.Leader)
 	}
 }

@@ -68,7 +68,7 @@ func (c *Chain) hit(ctx context.Context, o Order) {
 // hitWithType is for a fault of which the chain knows only what its Injection says.
 func (c *Chain) hitWithType(ctx context.Context, o Order) {
 	if len(o.Nodes) == 0 {
-		c.miss("no node ran for %s:%s", o.Does, o.Node)
+		c.miss("no node was running for %s:%s", o.Does, o.Node)
 		return
 	}
 

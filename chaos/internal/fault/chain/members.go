@@ -175,7 +175,7 @@ func (c *Chain) awaitVoters(ctx context.Context) {
 func (c *Chain) hasJoined(ctx context.Context, node string) bool {
 	knowsTerm := func() bool { return c.lastStatus(ctx, node).Term >= c.latest[c.leader].Term }
 	if node == c.named[TheNewNode] && !poll(ctx, c.elections(1), knowsTerm) {
-		c.miss("the command learner did not add %s", node)
+		c.miss("the learner command did not add %s", node)
 		return false
 	}
 	return true
@@ -343,7 +343,7 @@ func (c *Chain) restore(ctx context.Context, task harness.Task, node string, lim
 	case err == nil:
 		return nil
 	case task == harness.RemoveTask && node == c.currentLeader(ctx): // a correct leader may refuse that
-		return fmt.Errorf("%s did not remove itself, and the lab could not move the leadership: %w", node, err)
+		return fmt.Errorf("%s did not remove itself, and the lab could not transfer leadership: %w", node, err)
 	}
 	return refusal{command: fmt.Sprintf("%s %s", task, node), since: since, err: err}
 }

@@ -65,7 +65,7 @@ func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string, do work) 
 	nodes := []string{node}
 	c.end(ctx, hitting(c.inState(Blocked), nodes)) // a disk has one fault at a time
 	if c.ended(ctx, node) {
-		c.miss("%s did not run for its %s", node, s.occasion())
+		c.miss("%s was not running for its %s", node, s.occasion())
 		return
 	}
 
@@ -165,5 +165,5 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 		return
 	}
 
-	c.disturb(ctx, Order{Step: s, Nodes: nodes, When: "after the first " + size + " of what it lacked"})
+	c.disturb(ctx, Order{Step: s, Nodes: nodes, When: "after the first " + size + " of its catch-up"})
 }

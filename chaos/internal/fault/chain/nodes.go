@@ -66,7 +66,7 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		case !exit.IsExplained():
 			_, isChanged := c.members.changes[node]
 			c.members.refused = c.members.refused || isChanged // to add it again, Heal would start it
-			c.fail(fmt.Errorf("%s has ended by itself", node))
+			c.fail(fmt.Errorf("%s exited unexpectedly", node))
 		case len(holders) > 0:
 			holders[0].State = Ended
 		case !awaitsAdd:

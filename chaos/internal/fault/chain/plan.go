@@ -76,12 +76,12 @@ type Meaning struct {
 
 // Lengths are the words with which an item begins.
 var Lengths = []Meaning{
-	{Vote, Messages, "the candidate is cut off before the replies of its voters arrive; they arrive when the next leader has served"},
-	{Elected, 0, "the leader is cut off at once; in virtual time, before its first message"},
-	{Probe, Messages, "the leader is cut off after its first requests and their replies"},
-	{Append, Messages, "the leader gets a write, and is cut off after one to four exchanges of messages"},
-	{Commit, Messages, "the leader is cut off as soon as it commits or acknowledges something"},
-	{Write, 0, "clients read the latest writes, and the leader is cut off when it acknowledges a new one"},
+	{Vote, Messages, "the candidate is isolated before its voters' replies arrive; they arrive when the next leader has served"},
+	{Elected, 0, "the leader is isolated immediately; in virtual time, before its first message"},
+	{Probe, Messages, "the leader is isolated after its first requests and their replies"},
+	{Append, Messages, "the leader gets a write, and is isolated after one to four exchanges of messages"},
+	{Commit, Messages, "the leader is isolated as soon as it commits or acknowledges something"},
+	{Write, 0, "clients read the latest writes, and the leader is isolated when it acknowledges a new one"},
 	{Serve, 0, "like write, but the leader first serves 12 to 23 operations"},
 	{Snapshot, 0, "like write, but the leader first takes writes until its status shows a new snapshot"},
 }
@@ -89,15 +89,15 @@ var Lengths = []Meaning{
 // Additions are the words that may follow.
 var Additions = []Meaning{
 	{Split, Messages, "the election begins with two candidates in one term"},
-	{Back, 0, "the round counts only if this leader is a node that was cut off during the previous item"},
+	{Back, 0, "the round counts only if this leader is a node that was isolated during the previous item"},
 	{Rival, Messages, "the round counts only if a node that returns asks for votes in the term of the previous leader"},
 	{Read, 0, "the round counts only if a client reads at the deposed leader, after the new leader has acknowledged a write"},
-	{Stay, 0, "the leader is not cut off, and the next item has the same majority"},
-	{Self, 0, "the leader itself is the shared node, and its followers are cut off"},
-	{Narrow, Messages, "the new leader loses a voter at once, which hears nothing from it, and joins the nodes that are cut off"},
-	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers; its log gets uncommitted entries"},
-	{Kill, 0, "the nodes that are cut off are also killed, and start when a majority needs them"},
-	{Pause, 0, "the nodes that are cut off are also paused, and continue when the next leader has served"},
+	{Stay, 0, "the leader is not isolated, and the next item has the same majority"},
+	{Self, 0, "the leader itself is the shared node, and its followers are isolated"},
+	{Narrow, Messages, "the new leader loses a voter at once, which hears nothing from it, and joins the nodes that are isolated"},
+	{Pile, 0, "clients write to the leader after it is isolated, and wait long for the answers; its log gets uncommitted entries"},
+	{Kill, 0, "the nodes that are isolated are also killed, and start when a majority needs them"},
+	{Pause, 0, "the nodes that are isolated are also paused, and resume when the next leader has served"},
 	{Restart, 0, "the shared node is killed and restarts"},
 	{Power, 0, "the shared node loses power; if the leader has served already, clients are writing at that moment"},
 	{Tear, 0, "the shared node loses power before an fsync, and keeps some sectors of the write"},
@@ -107,10 +107,10 @@ var Additions = []Meaning{
 	{LateSnapshot, Messages, "the shared node is behind the leader's snapshot, and the first large request to it arrives late"},
 	{LateReply, Messages, "the last replies of the shared node arrive when the next leader has served"},
 	{StaleReply, Messages, "the last replies of the shared node arrive when the leader is elected again"},
-	{Remove, Commands, "the leader is asked to remove a node after it is cut off"},
-	{RemoveTwo, Commands, "the leader is asked to remove two nodes after it is cut off"},
+	{Remove, Commands, "the leader is asked to remove a node after it is isolated"},
+	{RemoveTwo, Commands, "the leader is asked to remove two nodes after it is isolated"},
 	{RemoveEarly, Messages | Commands, "the leader is asked to remove a node before its first message"},
-	{Shrink, Commands, "the leader removes a node that is cut off, and commits this change"},
+	{Shrink, Commands, "the leader removes a node that is isolated, and commits this change"},
 }
 
 // Item is what happens under one leader: a length, and any additions. Or it has one word, which is the text of a Step.
@@ -135,7 +135,7 @@ func Parse(text string) (Plan, error) {
 	for part := range strings.SplitSeq(text, ",") {
 		item, err := parseItem(part)
 		if err != nil {
-			return nil, fmt.Errorf("the item %q of the plan: %w", part, err)
+			return nil, fmt.Errorf("plan item %q: %w", part, err)
 		}
 		plan = append(plan, item)
 	}
@@ -144,7 +144,7 @@ func Parse(text string) (Plan, error) {
 		return nil, fmt.Errorf("the plan has %d items, and the limit is %d; repeat a shorter one with rounds=N", len(plan), itemsMax)
 	}
 	if plan[0].Has(Vote, Split, Back, Rival) {
-		return nil, errors.New("the first item of a plan is for the node that leads already, so it cannot have vote, split, back or rival")
+		return nil, errors.New("a plan's first item is for the current leader, so it cannot have vote, split, back or rival")
 	}
 	return plan, plan.checkOrder()
 }
@@ -180,7 +180,7 @@ func checkWord(word string, allowed []Meaning) error {
 	for _, m := range allowed {
 		names = append(names, string(m.Word))
 	}
-	return fmt.Errorf("%q is not possible at this place; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
+	return fmt.Errorf("%q is not allowed here; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
 }
 
 // alternatives are sets of words of which an item can have only one.
@@ -198,13 +198,13 @@ func (i Item) check() error {
 	for _, set := range alternatives {
 		found := slices.DeleteFunc(slices.Clone(i), func(w Word) bool { return !slices.Contains(set, w) })
 		if len(found) > 1 {
-			return fmt.Errorf("%s and %s exclude each other", found[0], found[1])
+			return fmt.Errorf("%s and %s are mutually exclusive", found[0], found[1])
 		}
 	}
 
 	for _, word := range atFollower {
 		if i.Has(Self) && i.Has(word) {
-			return fmt.Errorf("%s and %s exclude each other", Self, word)
+			return fmt.Errorf("%s and %s are mutually exclusive", Self, word)
 		}
 	}
 	return nil

@@ -170,47 +170,47 @@ var Removals = Item{Remove, RemoveEarly, Shrink, Expel}
 
 var sentences = map[Word]string{
 	Vote:         "{peer}'s reply to a vote request reached {node} late",
-	Split:        "{node} and {peer} were candidates in one term",
-	Rival:        "{node} asked {peer} for a second vote in one term",
+	Split:        "{node} and {peer} were candidates in the same term",
+	Rival:        "{node} asked {peer} for a second vote in the same term",
 	Narrow:       "{node} heard nothing from the leader",
-	Pile:         "{node} got {writes} while it was isolated",
+	Pile:         "{node} received {writes} while isolated",
 	Kill:         "{node} was killed",
 	Pause:        "{node} was paused",
 	Restart:      "{node} restarted",
 	Power:        "{node} lost power",
-	Tear:         "{node} lost power in a write of {file}",
-	Rename:       "{node} was killed after a rename of {file}",
-	Interrupt:    "{node} was killed at an fsync of {file}",
-	LateRequest:  "a request of {peer} reached {node} late",
-	LateSnapshot: "a large request of {peer} reached {node} late",
-	LateReply:    "a reply of {peer} reached {node} late",
-	StaleReply:   "a reply of {peer} from an earlier term reached {node}",
-	Remove:       "{node} was asked to remove {peer} while it was isolated",
+	Tear:         "{node} lost power while writing {file}",
+	Rename:       "{node} was killed after renaming {file}",
+	Interrupt:    "{node} was killed while fsyncing {file}",
+	LateRequest:  "a request from {peer} reached {node} late",
+	LateSnapshot: "a large request from {peer} reached {node} late",
+	LateReply:    "a reply from {peer} reached {node} late",
+	StaleReply:   "{peer}'s reply from an earlier term reached {node}",
+	Remove:       "{node} was asked to remove {peer} while isolated",
 	RemoveEarly:  "{node} was asked to remove {peer} before its first message",
 	Shrink:       "{node} removed {peer}",
-	Read:         "a client read at the deposed {node}",
+	Read:         "a client read from the deposed leader {node}",
 
 	Cut:      "{node} was isolated",
 	Deaf:     "{node} could send, but not receive",
 	Mute:     "{node} could receive, but not send",
 	Link:     "{node} and {peer} could reach each other",
-	Fast:     "the clock of {node} ran fast",
+	Fast:     "{node}'s clock ran fast",
 	Fail:     "{node} got a disk error",
-	Hang:     "the disk of {node} hung",
-	Lose:     "the waiting messages of {node} were lost",
-	Heal:     "the faults of {node} were healed",
+	Hang:     "{node}'s disk hung",
+	Lose:     "{node}'s pending messages were dropped",
+	Heal:     "the faults on {node} were healed",
 	Start:    "{node} started without data",
 	Write:    "{node} got {writes}",
 	Compact:  "{node} took a snapshot",
 	Snapshot: "{node} was asked for a snapshot",
-	Wait:     "the election timeout of {node} passed",
-	Transfer: "{node} was asked to transfer the leadership to {peer}",
+	Wait:     "{node}'s election timeout expired",
+	Transfer: "{node} was asked to transfer leadership to {peer}",
 	Add:      "{node} was asked to add {peer} as a voter",
 	Learner:  "{node} was asked to make {peer} a learner",
 	Expel:    "{node} was asked to remove {peer}",
 	Replace:  "{peer} replaced {node}",
 	Depend:   "{node} was needed for the majority",
-	Lead:     "{node} led a bare majority",
+	Lead:     "{node} was the leader of a bare majority",
 	Calm:     "the earlier faults ended; {peer} were connected, and had to serve",
 	Injected: "the fault {fault} began",
 	Spared:   "{node} made no further disk call",
@@ -248,7 +248,7 @@ func (r Round) Leaders() string {
 // Evidence describes the first round whose situation arose, or else says why the last one was missed.
 func (r *Record) Evidence() (text string, reached bool) {
 	if len(r.Rounds) == 0 {
-		return "the scenario did not begin", false
+		return "the scenario did not start", false
 	}
 
 	complete := slices.DeleteFunc(slices.Clone(r.Rounds), func(round Round) bool { return round.Missed != "" })
@@ -258,7 +258,7 @@ func (r *Record) Evidence() (text string, reached bool) {
 
 	text = complete[0].outline()
 	if len(r.Rounds) > 1 {
-		text += fmt.Sprintf("; the situation arose in %d of %d tries", len(complete), len(r.Rounds))
+		text += fmt.Sprintf("; the situation occurred in %d of %d tries", len(complete), len(r.Rounds))
 	}
 	return text, true
 }
@@ -290,7 +290,7 @@ func (r Round) outline() string {
 	if last.What != "" {
 		parts = append(parts, last.String())
 	}
-	return cmp.Or(strings.Join(parts, "; "), "the nodes served")
+	return cmp.Or(strings.Join(parts, "; "), "the nodes served requests")
 }
 
 // outlineOfStorms only counts. The parts of the chain have each fault with its evidence.
@@ -305,7 +305,7 @@ func (r Round) outlineOfStorms() string {
 
 	text := fmt.Sprintf("%d of %s took place", len(r.Met)-len(leftOut), humanize.Count(len(r.Met), "action"))
 	if len(leftOut) > 0 && len(leftOut) <= namedMax {
-		text += "; no fitting node, message or disk call for " + humanize.List(leftOut)
+		text += "; no suitable node, message or disk call for " + humanize.List(leftOut)
 	}
 	return text
 }

@@ -18,7 +18,7 @@ func (c *Chain) firstMajority(ctx context.Context) []string {
 
 	voters := c.voters()
 	if len(voters) < NodesMin || !slices.Contains(voters, c.leader) {
-		c.miss("the scenario needs three voters, one of which leads")
+		c.miss("the scenario needs three voters, one of which is the leader")
 		return nil
 	}
 	c.electors = voters
@@ -79,7 +79,7 @@ func (c *Chain) chooseShared() []string {
 func (c *Chain) begin(ctx context.Context) {
 	r := c.reign()
 	if r.Item.Has(Back) && slices.Contains(c.previous().Majority, r.Leader) {
-		c.miss("%s was elected in term %d, and not a node that returned", r.Leader, r.Term)
+		c.miss("%s was elected in term %d, instead of a returning node", r.Leader, r.Term)
 	}
 	c.releaseLate(ctx, func(m lateMessage) bool { return m.word == StaleReply && m.To == r.Leader })
 
@@ -287,7 +287,7 @@ func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
 	if reads.sent() {
 		c.note(Event{What: Read, Node: former.Leader})
 	} else if r.Item.Has(Read) {
-		c.miss("no client read at a deposed leader; the workload must be able to read what it has written")
+		c.miss("no client read from a deposed leader; the workload must be able to read what it has written")
 	}
 
 	resumed := c.resume(ctx, c.Nodes)

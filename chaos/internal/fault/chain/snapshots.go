@@ -68,7 +68,7 @@ func (c *Chain) leadUntilSnapshot(ctx context.Context) {
 		c.miss(noSnapshot)
 		c.stop()
 	default:
-		c.miss("%s took no more writes in term %d", r.Leader, r.Term)
+		c.miss("%s accepted no more writes in term %d", r.Leader, r.Term)
 		c.keepStall(ctx)
 	}
 }
@@ -147,7 +147,7 @@ func (c *Chain) compact(ctx context.Context, node string) {
 	case c.record.NoSnapshots:
 		c.miss(noSnapshot)
 	default:
-		c.miss("%s took no snapshot, or %s no more writes", node, c.leader)
+		c.miss("%s took no snapshot, or %s accepted no more writes", node, c.leader)
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 	snapshot := seen[r.Leader].Snapshot
 	behind := slices.IndexFunc(r.Shared, func(node string) bool { return max(progress(seen[node]), seen[node].Snapshot) < snapshot })
 	if behind < 0 {
-		c.miss("no follower was behind the snapshot of %s", r.Leader)
+		c.miss("no follower was behind %s's snapshot", r.Leader)
 		return
 	}
 
@@ -174,7 +174,7 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 		return len(large) > 0
 	})
 	if !sent {
-		c.miss("%s sent nothing of the size of a snapshot to %s", r.Leader, follower)
+		c.miss("%s sent nothing as large as a snapshot to %s", r.Leader, follower)
 		return
 	}
 
@@ -203,7 +203,7 @@ func (c *Chain) noteInstall(node string, status harness.Status) {
 func (c *Chain) requireInstalls() {
 	for _, node := range c.Nodes {
 		if c.installs[node] > 0 {
-			c.miss("%s caught up without the snapshot of the leader; let the store keep fewer entries behind its snapshot", node)
+			c.miss("%s caught up without the leader's snapshot; configure the store to keep fewer entries behind its snapshot", node)
 		}
 	}
 }

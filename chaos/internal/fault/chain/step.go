@@ -68,26 +68,26 @@ const (
 
 // Steps are the words with which a step begins.
 var Steps = []Meaning{
-	{Cut, 0, "the node is cut off from all other nodes"},
+	{Cut, 0, "the node is isolated from all other nodes"},
 	{Deaf, 0, "the node can send, but not receive"},
 	{Mute, 0, "the node can receive, but not send"},
-	{Link, 0, "the node and the leader reach each other despite their cuts, until one of them is cut again; link:b@c connects b with c"},
+	{Link, 0, "the node and the leader reach each other despite their partitions, until one of them is isolated again; link:b@c connects b with c"},
 	{Kill, 0, "the node is killed"},
 	{Power, 0, "the node loses power"},
 	{Pause, 0, "the node is paused"},
-	{Restart, 0, "the node is killed, and starts again"},
-	{Fast, Messages, "the clocks of the node run four times as fast, until the end of the round"},
-	{Fail, Messages, "a write or an fsync of the node returns EIO; needs a moment, as in fail:b@vote-1"},
-	{Hang, Messages, "the fsyncs of the node block; needs a moment, as in hang:b@vote-1"},
+	{Restart, 0, "the node is killed and restarted"},
+	{Fast, Messages, "the node's clocks run four times as fast, until the end of the round"},
+	{Fail, Messages, "a write or fsync on the node returns EIO; needs a moment, as in fail:b@vote-1"},
+	{Hang, Messages, "the node's fsyncs block; needs a moment, as in hang:b@vote-1"},
 	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the last round; only as throttle:all"},
-	{Lose, Messages, "the node's messages that a cut holds back are dropped, in both directions; without lose, they arrive at the heal"},
-	{Heal, 0, "all faults of the node end, except a fast clock"},
+	{Lose, Messages, "the node's messages that a partition holds back are dropped, in both directions; without lose, they arrive at the heal"},
+	{Heal, 0, "all faults on the node heal, except a fast clock"},
 
 	{Write, 0, "the lab waits until the healthy nodes have a leader; then all clients but five send a write to the node"},
 	{Pile, 0, "all clients but five send a write to a node that cannot commit, and wait long for the answers; its log gets uncommitted entries"},
 	{Read, 0, "a client reads the latest write at the node"},
-	{Load, 0, "in a storm, clients send operations to the node, and read each acknowledged write at once at another node"},
-	{Fill, 0, "clients write until the next snapshot is nearly due; does nothing if the store has the command snapshot"},
+	{Load, 0, "with at=, clients send operations to the node, and read each acknowledged write at once at another node"},
+	{Fill, 0, "clients write until the next snapshot is nearly due; does nothing if the store has a snapshot command"},
 	{Compact, 0, "clients write until the node shows a new snapshot"},
 	{Wait, 0, "the lab waits until the node begins an election, or for as long as one takes"},
 
@@ -95,11 +95,11 @@ var Steps = []Meaning{
 	{Add, Commands, "the leader is asked to make the node a voter"},
 	{Learner, Commands | Learners, "the leader is asked to make the node a learner"},
 	{Remove, Commands, "the leader is asked to remove the node, whose process keeps running"},
-	{Transfer, 0, "the leader is asked to transfer the leadership to the node"},
+	{Transfer, 0, "the leader is asked to transfer leadership to the node"},
 
 	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
-	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
-	{Lead, 0, "like need; then the node is connected only to the voters that were cut off, whose logs are older, so it must become their leader; " +
+	{Depend, 0, "the node is healed, and followers are isolated until the majority needs it; this majority must make progress"},
+	{Lead, 0, "like need; then the node is connected only to the voters that were isolated, whose logs are older, so it must become their leader; " +
 		"a second lead connects it to the other voters"},
 	{Calm, 0, "all faults end, but only a bare majority is connected, and must make progress; it has the node, and preferably others that had a fault"},
 
@@ -107,7 +107,7 @@ var Steps = []Meaning{
 	{FarBehind, 0, "the round counts only if the node's applied index is below that of the leader's snapshot"},
 	{Longer, 0, "the round counts only if the node is far-behind, but its log goes beyond the leader's snapshot; " +
 		"if the status has no last_index, the lab estimates the log's length from the uncommitted writes"},
-	{Compacted, 0, "the round counts only if the log of the node ends at its own snapshot"},
+	{Compacted, 0, "the round counts only if the node's log ends at its own snapshot"},
 	{OlderTerm, 0, "the round counts only if the node has an older term than the leader"},
 	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader"},
 	{Campaigns, 0, "the round counts only if the node has a newer term than the leader, or is a candidate"},
@@ -133,12 +133,12 @@ var Targets = []Meaning{
 	{"c", 0, "its second follower"},
 	{"d", 0, "its third follower"},
 	{"e", 0, "its fourth follower"},
-	{TheLeader, 0, "the node that leads now, or has led last"},
-	{AFollower, 0, "a healthy voter that does not lead; if there are several, the last of a to e"},
-	{TheFormer, 0, "a former leader: the node that a storm has last hit as `leader`, with a fault or a membership change"},
+	{TheLeader, 0, "the current or most recent leader"},
+	{AFollower, 0, "a healthy voter other than the leader; if there are several, the last of a to e"},
+	{TheFormer, 0, "a former leader: the node that a timed action last hit as `leader`, with a fault or a membership change"},
 	{TheNewNode, 0, "the node that start:new has started"},
-	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, load, read and serve"},
-	{Followers, 0, "like all, but without the node that has led last"},
+	{AllNodes, 0, "all nodes; only with a fault type, kill, power, restart, fast, throttle, lose, heal, load, read and serve"},
+	{Followers, 0, "like all, but without the most recent leader"},
 }
 
 // A fault can wait for one of these moments, or for Vote or Snapshot.
@@ -151,13 +151,13 @@ const (
 
 // Moments are what a step brings about, to inject its fault in the middle of it.
 var Moments = []Meaning{
-	{Vote, Messages, "the lab heals the node, and cuts the leader off to force an election; the fault comes at the Nth disk call of the node"},
+	{Vote, Messages, "the lab heals the node, and isolates the leader to force an election; the fault comes at the Nth disk call of the node"},
 	{Snapshot, Messages, "the lab heals the node, and makes it take a snapshot; the fault comes at the Nth disk call, " +
 		"counted from the first call that ordinary writes do not make"},
 	{CatchUp, Messages, "the lab heals the node, which then truncates its log, installs a snapshot or appends entries; the fault comes at the Nth disk call"},
 	{Receive, Messages, "the lab heals the node; the fault comes when it has received N times 48 KiB, and has not caught up yet"},
 	{Call, Messages, "the fault comes at the Nth call from now with which the node changes a file; " +
-		"outside of a storm, the actions before it decide what the node does"},
+		"without at=, the actions before it decide what the node does"},
 	{Rare, Messages, "like call, but does not count the calls that the node keeps repeating, such as the appends to its log"},
 }
 

@@ -114,7 +114,7 @@ func (c *Chain) requireLeader(ctx context.Context) bool {
 	if c.requireWrite(ctx, c.healthy(ctx)) {
 		return true
 	}
-	c.miss("the healthy nodes took no write")
+	c.miss("the healthy nodes accepted no write")
 	return false
 }
 
@@ -152,7 +152,7 @@ func (c *Chain) awaitTimeout(ctx context.Context, node string) {
 func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 	healthy := c.healthy(ctx)
 	if !c.hasQuorum(healthy) {
-		c.miss("the healthy nodes were no sure majority of the voters")
+		c.miss("the healthy nodes were not certain to be a majority of the voters")
 		return true
 	}
 
@@ -210,7 +210,7 @@ func (c *Chain) handOverByLog(ctx context.Context, node string) bool {
 	if c.leader == node {
 		c.note(Event{What: Lead, Node: node})
 	} else {
-		c.miss("%s led, and not %s", c.leader, node)
+		c.miss("%s was the leader instead of %s", c.leader, node)
 	}
 	return true
 }
@@ -229,7 +229,7 @@ func (c *Chain) checkState(ctx context.Context, state Word, node string) {
 		return
 	}
 	if !isInState(state, status, leader) {
-		c.miss("the status of %s did not show the state %s", node, state)
+		c.miss("%s's status did not show the state %s", node, state)
 	}
 }
 

@@ -101,7 +101,7 @@ func (c *Chain) stopShared(ctx context.Context, stop Order, work func()) (file s
 		return ""
 	}
 	if len(c.running(ctx, r.Shared)) < len(r.Shared) {
-		c.miss("the shared node did not run")
+		c.miss("the shared node was not running")
 		return ""
 	}
 
@@ -141,10 +141,10 @@ func (c *Chain) noteStop(f *Injection) {
 
 	switch {
 	case f.Word == Tear && f.File == "":
-		c.miss("%s called no fsync", e.Node)
+		c.miss("%s never called fsync", e.Node)
 		e.What = Power
 	case f.Word == Tear && !f.Torn:
-		c.miss("the power cut tore no write of %s", e.Node)
+		c.miss("the power cut tore no write on %s", e.Node)
 		e.What = Power
 	case f.Word != Power && f.File == "":
 		c.miss("%s did not make the file system call in time", e.Node)

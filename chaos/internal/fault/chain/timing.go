@@ -36,9 +36,9 @@ var (
 
 // Timings explains the parameters.
 var Timings = []Meaning{
-	{"at", 0, "the action belongs to a storm, begins so long after its beginning, and waits for nothing"},
-	{"for", 0, "in a storm, the fault or the load ends after this time"},
-	{"count", 0, "in a storm, write and read send only so many operations, or else one"},
+	{"at", 0, "makes the action timed: it starts this long after its group of timed actions begins, and waits for nothing"},
+	{"for", 0, "with at=, the fault or the load ends after this time"},
+	{"count", 0, "with at=, how many operations write and read send (default 1)"},
 	{"every", 0, "the mean time between two operations of load"},
 }
 
@@ -114,21 +114,21 @@ func (s Step) checkTiming() error {
 	needsTime := s.Timing != Timing{} || s.Does == Load
 	switch {
 	case !s.Timed && needsTime:
-		return errors.New("this action belongs to a storm, so it needs a time, such as +at=0s")
+		return errors.New("this action must be timed, so it needs a start time, such as +at=0s")
 	case !s.Timed:
 		return nil
 	case !s.NamesType() && !timedAtOnce.Has(s.Does) && !timedLasting.Has(s.Does):
-		return fmt.Errorf("%s cannot have a time; a storm has types of faults, and %v", s.Does, slices.Concat(timedLasting, timedAtOnce))
+		return fmt.Errorf("%s cannot have a time; only fault types can, and %v", s.Does, slices.Concat(timedLasting, timedAtOnce))
 	case s.Params != "" && !s.NamesType():
-		return fmt.Errorf("%s is not known; in a storm, use at, for, count or every", s.Params)
+		return fmt.Errorf("%s is unknown; in a timed action, use at, for, count or every", s.Params)
 	case s.At == s.Node && cutWords.Has(s.Does):
 		return errors.New("a link needs two different nodes")
 	case s.Lasts > 0 && timedAtOnce.Has(s.Does):
-		return fmt.Errorf("%s happens at once, so it cannot have for=", s.Does)
+		return fmt.Errorf("%s is instantaneous, so it cannot have for=", s.Does)
 	case s.Lasts == 0 && s.Does == Load:
-		return errors.New("load needs a length, such as +for=2s")
+		return errors.New("load needs a duration, such as +for=2s")
 	case s.Nth > 0 && !timedCalls.Has(s.At):
-		return fmt.Errorf("a storm cannot bring about the moment %s; use one of %v", s.At, timedCalls)
+		return fmt.Errorf("a timed action cannot wait for the moment %s; use one of %v", s.At, timedCalls)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (p Plan) checkOrder() error {
 	for _, item := range p {
 		step, _ := item.Step()
 		if step.Timed && step.Begins < previous.Begins {
-			return fmt.Errorf("the item %q of the plan is earlier than the one before it; sort the actions of a storm by their times", item[0])
+			return fmt.Errorf("plan item %q is earlier than the one before it; sort timed actions by time", item[0])
 		}
 		previous = step
 	}

@@ -67,7 +67,7 @@ func (o Operator) Complete(ctx context.Context, c *Change, witnesses []string) e
 func (o Operator) advanceAtLeader(ctx context.Context, c *Change) error {
 	leader := LatestLeader(o.statuses(ctx))
 	if leader == "" { // any other node may have an old configuration
-		return errors.New("no node leads")
+		return errors.New("there is no leader")
 	}
 
 	shown, err := o.shows(ctx, c, leader)
@@ -128,7 +128,7 @@ func (o Operator) tryChange(ctx context.Context, c *Change, r Request, witness s
 	failure := o.tryInTurn(ctx, r, c.triesAtNode)
 	c.acknowledged = c.acknowledged || failure == nil
 	if c.failure == nil || ctx.Err() == nil { // the end of ctx says nothing about the cause
-		c.failure = cmp.Or(failure, fmt.Errorf("the command %s had no effect according to %s", c.Task, witness))
+		c.failure = cmp.Or(failure, fmt.Errorf("the %s command had no effect according to %s", c.Task, witness))
 	}
 
 	shown, err := o.shows(ctx, c, witness)

@@ -90,7 +90,7 @@ func (o Operator) checkMemberTask(ctx context.Context) (first error) {
 		if err == nil || errors.Is(err, harness.ErrUnsupported) {
 			return err
 		}
-		first = cmp.Or(first, fmt.Errorf("the task member must succeed for a voter, but fails at each node for that node itself; %s: %w", node, err))
+		first = cmp.Or(first, fmt.Errorf("the member task must succeed for a voter, but fails at each node for that node itself; %s: %w", node, err))
 	}
 	return first
 }
@@ -101,7 +101,7 @@ func (o Operator) checkConfiguration(ctx context.Context, wipes bool) error {
 	if len(agreed) == 0 {
 		first := o.Cluster.Nodes()[0].Name
 		reply := cmp.Or(failed[first], fmt.Errorf("%+v", reported[first].Members))
-		return fmt.Errorf("the method Configuration must return the same Members at most voters, and with an Index also Committed; %s: %w",
+		return fmt.Errorf("the Configuration method must return the same Members at most voters, and with an Index also Committed; %s: %w",
 			first, reply)
 	}
 
@@ -112,12 +112,12 @@ func (o Operator) checkConfiguration(ctx context.Context, wipes bool) error {
 		case !isListed || !member.Voter:
 			continue
 		case member.ID == "":
-			return fmt.Errorf("%w: the method Configuration gives %s no ID", harness.ErrUnsupported, node.Name)
+			return fmt.Errorf("%w: the Configuration method gives %s no ID", harness.ErrUnsupported, node.Name)
 		case wipes && (member.ID == node.Name || member.ID == node.Address):
 			return fmt.Errorf("%w: a wiped node must return with a new ID, but %s has the ID %s", harness.ErrUnsupported, node.Name, member.ID)
 		}
 		return nil
 	}
-	return fmt.Errorf("the method Configuration must list a Voter at the Address of each node, such as %s, but returns %s",
+	return fmt.Errorf("the Configuration method must list a Voter at the Address of each node, such as %s, but returns %s",
 		o.Cluster.Nodes()[0].Address, c)
 }

@@ -116,7 +116,7 @@ func (o Operator) isVoterLike(ctx context.Context, witness, node, voter string) 
 			return true, nil
 		}
 		if err := ask(voter); err != nil {
-			return false, fmt.Errorf("the command member failed at %s for %s itself: %w", witness, voter, err)
+			return false, fmt.Errorf("the member command failed on %s for %s itself: %w", witness, voter, err)
 		}
 	}
 	return false, nil

@@ -35,7 +35,7 @@ func (d Document) HTML(beside ...string) ([]byte, error) {
 	w.navigation(blocks)
 	w.blocks(blocks)
 
-	w.printf("<footer>The same as")
+	w.printf("<footer>Also available as")
 	for _, name := range beside {
 		w.printf(" ")
 		w.link(name, name)

@@ -35,7 +35,7 @@ const (
 	markdownBytesMax = 1_000_000
 
 	betweenParts = "\n\n"
-	leftOut      = "*This part is too long for Markdown. The HTML page has it.*"
+	leftOut      = "*This section is too long for Markdown. See the HTML page.*"
 )
 
 // fitted leaves out the longest parts until the page fits. The tested system decides how long they are, as with the details of an assertion.

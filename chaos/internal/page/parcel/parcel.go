@@ -137,32 +137,32 @@ func (s *Sources) issue(run report.Run, f Finding) string {
 		needed = append(needed, name+" ("+s.needed[name]+")")
 	}
 
-	where := "a clone at this commit"
+	where := "a checkout of this commit"
 	if s.commit == "" {
-		where = "the project, which was in no Git repository"
+		where = "the project (it was not in a Git repository)"
 	}
-	how := "A repetition has the same faults, but other timing, so the failure may need several tries."
+	how := "A rerun injects the same faults with different timing, so it may take several tries to fail."
 	if f.Exact {
-		how = "The run was a deterministic simulation: the same programs and the same raftlab repeat it exactly."
+		how = "The run was a deterministic simulation: the same binaries and raftlab version reproduce it exactly."
 	}
 	version := run.Versions["raftlab"]
 	isUnversioned := version == "(devel)" || version == "unknown" || strings.HasSuffix(version, "+changes")
 	if f.Exact && isUnversioned {
-		how += " No version identifies this build of raftlab, so ask the sender for its binary."
+		how += " This raftlab build has no version, so ask the sender for its binary."
 	}
 
 	b.WriteString("# " + humanize.Markdown(s.publicResult(f.Title)) + "\n")
-	section("A test with fault injection by raftlab has failed:", humanize.Wrap(s.publicResult(f.Reason), humanize.LineMax)...)
+	section("A raftlab fault injection test failed:", humanize.Wrap(s.publicResult(f.Reason), humanize.LineMax)...)
 	section("What happened (`report.html` has the timeline, the operations and the logs):", f.Story...)
-	section("The log lines that stand out:", f.Logs...)
-	section("The likely cause, as far as the record shows it:", f.Likely...)
+	section("Relevant log lines:", f.Logs...)
+	section("Likely cause, based on what was recorded:", f.Likely...)
 	section("What was tested:", tested...)
-	section(how+" Copy this folder into "+where+", and run:", run.Again)
-	section("The script adds or replaces these files, from `"+sourcesDir+"`. A row of x stands for a secret.", brief(s.added())...)
+	section(how+" Copy this directory into "+where+", and run:", run.Again)
+	section("The script adds or replaces these files, from `"+sourcesDir+"`. Secrets are masked with x's.", brief(s.added())...)
 	section("It deletes these files:", brief(s.deleted)...)
-	section("You must supply these files, unless your build makes them. The test had them, but they are left out:", brief(needed)...)
-	section("You must set these variables, in your shell or in `.env`:", slices.Sorted(slices.Values(s.withheld))...)
-	section("These files differ from the commit, and are left out. Ask for those that the client or the build reads:", brief(s.unseen)...)
+	section("You must supply these files, unless your build generates them. The test used them, but they are not included:", brief(needed)...)
+	section("You must set these environment variables in your shell or in `.env`:", slices.Sorted(slices.Values(s.withheld))...)
+	section("These files differ from the commit but are not included. Ask for any that the client or the build reads:", brief(s.unseen)...)
 	return b.String()
 }
 

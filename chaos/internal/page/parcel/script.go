@@ -13,10 +13,10 @@ import (
 )
 
 const scriptHead = `#!/bin/sh
-# Repeats the finding. Run it in a clone of the project, with raftlab in PATH. Its arguments go to raftlab run.
-# It adds the files of the test to the clone, and keeps each file that you have changed.
+# Reproduces the finding. Run it in a clone of the project, with raftlab in PATH. Arguments are passed to raftlab run.
+# It copies the test's files into the clone, but never overwrites a file that you have changed.
 set -eu
-trap 'exit 3' EXIT # the exit code 1 means that the failure has appeared
+trap 'exit 3' EXIT # exit code 1 means that the failure reproduced
 finding=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
 start=$(pwd -P)
 commit=%s
@@ -24,7 +24,7 @@ commit=%s
 if [ -n "$commit" ]; then
   root=$(git rev-parse --show-toplevel)
   cd "$root"
-  [ "$(git rev-parse HEAD)" = "$commit" ] || echo "warning: the finding is of the commit $commit; another one may give another run" >&2
+  [ "$(git rev-parse HEAD)" = "$commit" ] || echo "warning: the finding is from commit $commit; it may not reproduce on another commit" >&2
 fi
 
 unchanged() { [ -n "$commit" ] && [ -f "$1" ] && [ "$(git hash-object -- "$1")" = "$(git rev-parse -q --verify "$commit:$1")" ]; }
@@ -35,19 +35,19 @@ add() {
     cp "$finding/` + sourcesDir + `/$2" "$2"
     chmod "$1" "$2"
   elif ! cmp -s "$finding/` + sourcesDir + `/$2" "$2"; then
-    echo "warning: your $2 stays, although the finding has another" >&2
+    echo "warning: keeping your $2, which differs from the one in the finding" >&2
   fi
 }
 
 supply() {
   if [ ! -e "$1" ] || unchanged "$1"; then
-    printf 'warning: the finding lacks its %%s (%%s); supply it, unless your build makes it\n' "$1" "$2" >&2
+    printf 'warning: the finding does not include %%s (%%s); supply it, unless your build generates it\n' "$1" "$2" >&2
   fi
 }
 
 supply_variable() {
   printenv "$1" > /dev/null || grep -Eqs "^(export +)?$1 *[=:]" "$2" ||
-    printf 'warning: the finding lacks the value of %%s; set it in your shell or in %%s\n' "$1" "$2" >&2
+    printf 'warning: the finding does not include the value of %%s; set it in your shell or in %%s\n' "$1" "$2" >&2
 }
 
 `
@@ -80,7 +80,7 @@ func (s *Sources) script(f Finding) string {
 		fmt.Fprintf(&b, "mkdir -p %[1]s\ncd %[1]s\n", humanize.Quoted(relative(s.root, dir)))
 	}
 
-	b.WriteString(`[ "$(pwd -P)" = "$start" ] || printf 'changed to the folder %s; the paths below are relative to it\n' "$PWD" >&2` + "\n")
+	b.WriteString(`[ "$(pwd -P)" = "$start" ] || printf 'changed to directory %s; the paths below are relative to it\n' "$PWD" >&2` + "\n")
 	b.WriteString(`exec "${RAFTLAB:-raftlab}" run --schedule "$finding/` + scheduleFile + `"`)
 	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
 		value := humanize.Quoted(s.flagValue(dir, name, f.Flags[name]))

@@ -98,7 +98,7 @@ func Collect(p Project) (*Sources, error) {
 	}
 	for _, path := range p.Compose {
 		if _, inside := s.nameOf(path); !inside {
-			return nil, errors.New("the compose file " + path + " is outside of the project's repository")
+			return nil, errors.New("the compose file " + path + " is outside the project's repository")
 		}
 		s.addCompose(path, filepath.Dir(p.Compose[0]))
 	}
@@ -202,7 +202,7 @@ func (s *Sources) add(path string, r role) {
 	switch {
 	case !inside:
 		name, _ = filepath.Rel(s.root, cmp.Or(cloneOf(path), resolved(path)))
-		why = "outside of the repository"
+		why = "outside the repository"
 	case s.isRefused:
 		why = "Git cannot read the repository, and may ignore it"
 	case s.isIgnored(name):

@@ -98,7 +98,7 @@ func (r Run) applicationStory(c verdict.Check) (Story, bool) {
 			names = append(names, fmt.Sprintf("#%d %s", f.Number, flat.Name(f)))
 		}
 		if len(names) > 0 {
-			s.Facts = append(s.Facts, Fact{Label: "since it held", Text: strings.Join(names, "; ")})
+			s.Facts = append(s.Facts, Fact{Label: "faults since it last held", Text: strings.Join(names, "; ")})
 		}
 		return s, true
 	}
@@ -113,7 +113,7 @@ func (r Run) applicationStory(c verdict.Check) (Story, bool) {
 			verb = " does not "
 			reason = "after this fault, " + reason
 		}
-		headline := "The service " + t.Service + verb + "work again"
+		headline := "The service " + t.Service + verb + "recover"
 		if t.Symptom == application.LoadFails {
 			headline = "The load" + verb + "succeed again"
 		} else if t.Symptom == application.Behind {
@@ -147,7 +147,7 @@ func (r Run) otherCheck(c verdict.Check) Fact {
 	case r.Application == nil:
 		return Fact{Label: c.Name, Text: sentenced(c.Reason)}
 	case c.Verdict != verdict.Fail:
-		return Fact{Label: "not decided", Text: sentenced("the check “" + c.Name + "” is inconclusive: " + c.Reason)}
+		return Fact{Label: "inconclusive", Text: sentenced("the check “" + c.Name + "” has no verdict: " + c.Reason)}
 	case title == "":
 		return Fact{Label: "also failed", Text: sentenced("the check “" + c.Name + "” failed: " + c.Reason)}
 	}
@@ -163,11 +163,11 @@ func (s *servicePart) Recovery(f fault.Record) string {
 	case i < 0:
 		return ""
 	case len(s.Recoveries[i].Troubles) > 0:
-		return "Not all worked again."
+		return "Not everything recovered."
 	case !s.Observed(f.Nodes):
-		return "Nothing failed, but the target shows no sign of work."
+		return "Nothing failed, but the target shows no activity."
 	}
-	return fmt.Sprintf("All worked again %.1f s after the heal.", s.Recoveries[i].Took.Seconds())
+	return fmt.Sprintf("Everything recovered %.1f s after the heal.", s.Recoveries[i].Took.Seconds())
 }
 
 // End says how a container was at the end of the run.

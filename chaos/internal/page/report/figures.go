@@ -45,7 +45,7 @@ func (r Run) figures() []Figure {
 		figures = append(figures, Figure{"longest outage", Short(r.Served.LongestGap), r.outageWords() + " from " + clock(r.Served.GapFrom)})
 	}
 	if r.LeaderKnown() {
-		figures = append(figures, Figure{"elections", humanize.Thousands(r.Elections), "including that of the first leader"})
+		figures = append(figures, Figure{"elections", humanize.Thousands(r.Elections), "including the initial one"})
 	}
 	return append(figures,
 		Figure{"faults verified", fmt.Sprintf("%d of %d", verified, faults), dropped},

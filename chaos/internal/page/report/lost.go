@@ -26,9 +26,9 @@ func (r Run) lostRegisters(missed verdict.Missed, proven bool) Fact {
 	case len(missed.Lost) > 0 || proven:
 		text = "Yes."
 	case len(unread) > 0:
-		text = fmt.Sprintf("Not known: %s with a violation had no final read.", humanize.Count(len(unread), "key"))
+		text = fmt.Sprintf("Inconclusive: %s with a violation had no final read.", humanize.Count(len(unread), "key"))
 	default:
-		text = "None found: the final reads prove no loss. They cannot show the loss of a write that a later write replaced."
+		text = "None found by the final reads. They cannot detect a lost write that was later overwritten."
 	}
 	if details := missed.String(); details != "" {
 		text += " " + sentenced(details)
@@ -45,5 +45,5 @@ func (r Run) lostObjects() []Fact {
 	case n > 0 || v.Pattern == linearizability.LostWrite:
 		return []Fact{{Label: lostLabel, Text: "Yes: no operation ever returned what an acknowledged write had stored."}}
 	}
-	return []Fact{{Label: lostLabel, Text: "Not known: the violation is of another kind, and it can hide a lost write."}}
+	return []Fact{{Label: lostLabel, Text: "Inconclusive: this kind of violation can mask a lost write."}}
 }

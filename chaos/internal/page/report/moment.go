@@ -102,9 +102,9 @@ func (r Run) executions(from, to time.Duration) []fault.Execution {
 func executionText(e fault.Execution) string {
 	answer := "succeeded"
 	if e.Error != "" {
-		answer = fmt.Sprintf("failed with the error %.200q", e.Error)
+		answer = fmt.Sprintf("failed with %.200q", e.Error)
 	}
-	return fmt.Sprintf("The command %s at %s began at %s, and %s after %s.", e.Name, e.Node, clock(e.From), answer, Short(e.To-e.From))
+	return fmt.Sprintf("The %s command on %s started at %s and %s after %s.", e.Name, e.Node, clock(e.From), answer, Short(e.To-e.From))
 }
 
 // commandsAmong returns the last commands until the end of some operations, in the form of operations. Each node gets a row.

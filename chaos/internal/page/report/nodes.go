@@ -56,7 +56,7 @@ func (t *timeline) stretch(node string, s Stretch, y float64, newTerm bool) {
 	case s.Role == "":
 		class, top, height, label = "silent", y, barHeight, s.Why
 		if label == "" {
-			label = "no answer"
+			label = "no response"
 		}
 		newTerm = true
 	case s.Role == "leader":
@@ -90,7 +90,7 @@ func stretchTitle(node string, s Stretch) string {
 		if s.Why != "" {
 			why = " (" + s.Why + ")"
 		}
-		return fmt.Sprintf("%s did not answer%s\n%s", node, why, times)
+		return fmt.Sprintf("%s did not respond%s\n%s", node, why, times)
 	}
 	return fmt.Sprintf("%s %s in term %d\n%s\ncommit %s, applied %s at the end",
 		node, s.Role, s.Term, times, humanize.Thousands(s.Commit), humanize.Thousands(s.Applied))

@@ -94,7 +94,7 @@ func WriteOpened(run *record.Run) error {
 // foldedFacts divides the facts of a story. Below a drawing, only those about its operations and the verdict stay open.
 func foldedFacts(all []Fact, hasDrawing bool) (open, folded []Fact) {
 	for _, f := range all {
-		isAside := slices.Contains([]string{lostLabel, "first violation", checklist.LogOrder, "more", "not checked"}, f.Label)
+		isAside := slices.Contains([]string{lostLabel, "first violation", checklist.LogOrder, "more", "skipped"}, f.Label)
 		if hasDrawing && isAside {
 			folded = append(folded, f)
 		} else {
@@ -146,7 +146,7 @@ func (r Run) HTML(w io.Writer) error {
 		Part
 		present bool
 	}{
-		{Part{"keys", "What clients saw"}, len(p.Keys) > 0}, {Part{"contradictions", "Transactions"}, len(p.Contradictions) > 0},
+		{Part{"keys", "Client history"}, len(p.Keys) > 0}, {Part{"contradictions", "Transactions"}, len(p.Contradictions) > 0},
 		{Part{"services", "Services"}, p.App != nil}, {Part{"chart", "Timeline"}, p.Timeline != ""},
 		{Part{"checks", "Checks"}, len(p.Checks) > 0}, {Part{"faults", "Faults"}, len(p.Faults) > 0},
 		{Part{"availability", "Availability"}, len(p.Available) > 0}, {Part{"options", "Options"}, true},

@@ -193,7 +193,7 @@
       for (const node of Object.keys(packed?.samples ?? {}).sort((a, b) => a.length - b.length || (a < b ? -1 : 1))) {
         const s = packed.samples[node], i = lastBefore(s.at ?? [], t);
         if (i < 0 || t > s.at[s.at.length - 1] + 1000) continue; // the node did not exist at that time
-        table.append(row(node, s.role[i] ? `${words[s.role[i]]}, term ${s.term[i]}, commit ${s.commit[i]}, applied ${s.applied[i]}` : "no answer"));
+        table.append(row(node, s.role[i] ? `${words[s.role[i]]}, term ${s.term[i]}, commit ${s.commit[i]}, applied ${s.applied[i]}` : "no response"));
       }
       const span = Math.max(200, (view.to - view.from) / 120), count = { ok: 0, failed: 0, unknown: 0 };
       for (let i = Math.max(0, lastBefore(calls, t - span / 2)); i < ops.length && calls[i] <= t + span / 2; i++) if (calls[i] >= t - span / 2) count[ops[i].outcome]++;
@@ -243,7 +243,7 @@
         return tr;
       }));
       const n = Math.min(limit, matches.length).toLocaleString("en"), of = matches.length.toLocaleString("en");
-      found.textContent = matches.length === 0 ? "nothing matches" : `${of} of ${packed.operations.toLocaleString("en")} operations`;
+      found.textContent = matches.length === 0 ? "no matches" : `${of} of ${packed.operations.toLocaleString("en")} operations`;
       shown.textContent = matches.length > limit ? `Showing ${n} of ${of}.` : `Showing ${of}.`;
       if (packed.operations > ops.length) shown.textContent += ` The page contains the first ${ops.length.toLocaleString("en")} of ${packed.operations.toLocaleString("en")}.`;
       more.hidden = matches.length <= limit;

@@ -72,13 +72,13 @@ func Draw(w io.Writer, name string, h linearizability.History, result judge.Resu
 // outcome returns the headline for a history: what a client saw, or what the verdict means.
 func (r Run) outcome(result judge.Result) string {
 	says := map[linearizability.Verdict]string{
-		verdict.Pass: "The history is correct as the model ",
-		verdict.Fail: "The history is not correct as the model ",
+		verdict.Pass: "The history satisfies the model ",
+		verdict.Fail: "The history violates the model ",
 	}[result.Verdict] + result.Model
 	if result.Isolation != nil {
 		says = map[linearizability.Verdict]string{
-			verdict.Pass: "The transactions keep the isolation level ",
-			verdict.Fail: "The transactions break the isolation level ",
+			verdict.Pass: "The transactions satisfy the isolation level ",
+			verdict.Fail: "The transactions violate the isolation level ",
 		}[result.Verdict] + result.Checks[0].Name
 	}
 	if headline := anomalyHeadline(result.Cause()); result.Verdict == verdict.Fail && headline != "" {

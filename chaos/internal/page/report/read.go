@@ -47,10 +47,10 @@ func ReadOpened(opened *record.Run) (Run, error) {
 
 	info, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Run{}, fmt.Errorf("%w in %s: it does not exist; give a directory such as runs/latest", ErrNoRun, dir)
+		return Run{}, fmt.Errorf("%w in %s: it does not exist; pass a run directory, such as runs/latest", ErrNoRun, dir)
 	}
 	if err == nil && !info.IsDir() {
-		return Run{}, fmt.Errorf("%w in %s: it is not a directory; give a directory such as runs/latest", ErrNoRun, dir)
+		return Run{}, fmt.Errorf("%w in %s: it is not a directory; pass a run directory, such as runs/latest", ErrNoRun, dir)
 	}
 
 	judged, unread := verdict.ReadResult(dir)
@@ -58,7 +58,7 @@ func ReadOpened(opened *record.Run) (Run, error) {
 	var damaged verdict.FileError
 	errors.As(unread, &damaged)
 	if damaged.Name == "run.json" && errors.Is(unread, fs.ErrNotExist) && errors.Is(err, fs.ErrNotExist) {
-		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; give a directory such as runs/latest", ErrNoRun, dir)
+		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; pass a run directory, such as runs/latest", ErrNoRun, dir)
 	}
 
 	r.Result = judged
@@ -141,7 +141,7 @@ func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bo
 		lock.Release()
 	}
 
-	s.Verdict, s.ExitCode, s.Reason = verdict.Unknown, 2, "the lab was killed during the run; `"+ownname.Command()+" check` judges the history"
+	s.Verdict, s.ExitCode, s.Reason = verdict.Unknown, 2, "the lab was killed during the run; `"+ownname.Command()+" check` can still check the history"
 	if running = errors.Is(err, scratch.ErrInUse); running {
 		s.Reason = "the run is not finished"
 	}

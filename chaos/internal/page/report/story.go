@@ -89,7 +89,7 @@ func (r Run) Story() Story {
 		s = r.StoryOf(all[0])
 		s.Facts = append(s.Facts, r.further(all[0], all[1:])...)
 	case verdict.Environment:
-		s.Headline = "The run could not be judged."
+		s.Headline = "The lab could not run the test."
 		s.Lead = sentenced(r.Reason)
 	default:
 		s.Headline = "The test is inconclusive, so the verdict is unknown."
@@ -127,8 +127,8 @@ func (r Run) Story() Story {
 		}
 	}
 	if len(unchecked) > 0 {
-		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: fmt.Sprintf(
-			"%s did not apply to this run, which is no finding: %s. The table of checks says why.",
+		s.Facts = append(s.Facts, Fact{Label: "skipped", Text: fmt.Sprintf(
+			"%s did not apply to this run: %s. The Checks table says why.",
 			humanize.Count(len(unchecked), "check"), strings.Join(unchecked, ", "))})
 	}
 	return s
@@ -178,7 +178,7 @@ func (r Run) violation(v verdict.Violation) Story {
 	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite || slices.ContainsFunc(r.Violations(), loses)))
 	if more := len(failing) - 1; more > 0 {
 		s.Facts = append(s.Facts, Fact{Label: "more",
-			Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})
+			Text: fmt.Sprintf("%s failed too. The report has a diagram for each key.", humanize.Count(more, "other key"))})
 	}
 	return s
 }
@@ -320,10 +320,10 @@ func (r Run) sentence(op linearizability.Operation) string {
 	}
 
 	if op.Error != "" {
-		fmt.Fprintf(&b, " with the error %.200q", op.Error)
+		fmt.Fprintf(&b, " with error %.200q", op.Error)
 	}
 	if op.Attempts > 1 {
-		fmt.Fprintf(&b, ", sent %d times with one idempotency key", op.Attempts)
+		fmt.Fprintf(&b, ", sent %d times with the same idempotency key", op.Attempts)
 	}
 	if by := r.node(op.ServedBy); by != "" && by != op.Node {
 		fmt.Fprintf(&b, ", served by %s", by)

@@ -11,7 +11,7 @@ import (
 
 // Events returns what happened until the violation.
 func Events(d diagnosis.Diagnosis) document.Block {
-	return document.Lines{Label: "story", Lines: d.StoryLines()}
+	return document.Lines{Label: "events", Lines: d.StoryLines()}
 }
 
 // Logs returns the lines of the nodes that matter.
@@ -38,7 +38,7 @@ func TellingLogs(d diagnosis.Diagnosis) document.Block {
 func Causes(d diagnosis.Diagnosis) (blocks []document.Block) {
 	for i, cause := range d.Causes {
 		if i == 0 {
-			blocks = append(blocks, document.Say("likely", cause.String(), cause.Observation(), cause.Fix))
+			blocks = append(blocks, document.Say("cause", "Likely: "+cause.String(), cause.Observation(), cause.Fix))
 		} else {
 			blocks = append(blocks, document.OnPages{document.Say("", "Or: "+cause.String(), cause.Observation(), cause.Fix)})
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrMajority ends a wait for a cluster that cannot serve.
-var ErrMajority = errors.New("no majority of the nodes runs, so the lab waits no longer")
+var ErrMajority = errors.New("gave up waiting: fewer than a majority of the nodes are running")
 
 // exitCodes returns the exit code of each node that has ended. A node that the backend cannot ask does not count.
 func exitCodes(ctx context.Context, c harness.Cluster) map[string]int {
@@ -56,7 +56,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 	codes := exitCodes(ctx, c)
 	for _, node := range control.Names(c) {
 		if code, hasEnded := codes[node]; hasEnded {
-			end := fmt.Sprintf("ended with code %d%s", code, lastWords(ctx, c, node))
+			end := fmt.Sprintf("exited with code %d%s", code, lastWords(ctx, c, node))
 			ends = sets.Union(ends, []string{end})
 			nodesOf[end] = append(nodesOf[end], node)
 		}

@@ -159,9 +159,9 @@ func (t *trace) reignText(r chain.Reign, endsRound bool, until time.Duration) st
 
 	switch {
 	case r.Leader == "":
-		return fmt.Sprintf("a partition isolates all but %s, and the lab sees no leader", humanize.List(r.Majority))
+		return fmt.Sprintf("a partition isolates all but %s, and no leader is seen", humanize.List(r.Majority))
 	case !hasLeader(r):
-		return fmt.Sprintf("%s asks for votes%s, and is isolated before the replies", r.Leader, term)
+		return fmt.Sprintf("%s requests votes%s, and is isolated before the replies arrive", r.Leader, term)
 	case r.To == 0 || r.To > until || !r.Item.CutsOffLeader():
 		return leads
 	case endsRound:

@@ -123,7 +123,7 @@ func servesStatus(w stacks.Wait) bool {
 func (c *incident) waitLines(victims []string) (texts []string) {
 	all := c.waitsOf(victims)
 	if len(all) > 0 && all[0].isHealthy {
-		return []string{fmt.Sprintf("%s: each %s waits as at a healthy node", humanize.List(victims), all[0].Unit)}
+		return []string{fmt.Sprintf("%s: every %s is waiting where it would on a healthy node", humanize.List(victims), all[0].Unit)}
 	}
 
 	for _, w := range all[:min(len(all), waitsToldMax)] {

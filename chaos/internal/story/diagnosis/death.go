@@ -81,17 +81,17 @@ func (c *incident) describeExit() {
 	reason := c.reasonInLog(sampled)
 	restart, failed := c.failedRestart(cmp.Or(sampled, c.Exit.At, reason.At, never))
 
-	c.title = node + " ended by itself"
+	c.title = node + " exited unexpectedly"
 	switch {
 	case failed:
-		c.title = node + " does not restart"
-		c.prove(max(restart.To, cmp.Or(c.Exit.At, reason.At)), node, "%s ends by itself", node)
+		c.title = node + " fails to restart"
+		c.prove(max(restart.To, cmp.Or(c.Exit.At, reason.At)), node, "%s exits unexpectedly", node)
 	case c.Exit.At > 0:
-		c.prove(c.Exit.At, node, "%s ends by itself", node)
+		c.prove(c.Exit.At, node, "%s exits unexpectedly", node)
 	case sampled > 0 && reason.At > 0:
-		c.prove(reason.At, node, "%s ends by itself", node)
+		c.prove(reason.At, node, "%s exits unexpectedly", node)
 	case sampled > 0:
-		c.prove(sampled, node, "the lab sees %s run for the last time", node)
+		c.prove(sampled, node, "%s is last seen running", node)
 		c.window.To += time.Second // for what has ended it
 	case reason.At > 0:
 		c.prove(reason.At, node, "%s logs its last line", node)

@@ -82,7 +82,7 @@ func eventsOf(run Run) (all []event) {
 		}
 		failsCalls := fault.Kind(e.name) == fault.DiskError || fault.Kind(e.name) == fault.DiskFull
 		if failsCalls && run.Exits != nil && !slices.ContainsFunc(run.Exits, endsNode) {
-			all[i].text += "; the process goes on"
+			all[i].text += "; the process keeps running"
 		}
 	}
 
@@ -197,20 +197,20 @@ func sentencesOf(f fault.Record) (start, heal string) {
 		}
 		return "the lab kills " + nodes, "the lab restarts " + nodes
 	case fault.PowerCut:
-		return "a power cut at " + nodes, "the lab restarts " + nodes
+		return "the lab cuts power to " + nodes, "the lab restarts " + nodes
 	case fault.DiskError:
 		if f.Place.When != "" {
 			return nodes + " gets a disk error", ""
 		}
 		if f.Fault.Params["call"] == "write" {
-			return "each write fails at " + nodes + lasted, ""
+			return "every write fails on " + nodes + lasted, ""
 		}
-		return "each fsync fails at " + nodes + lasted, ""
+		return "every fsync fails on " + nodes + lasted, ""
 	}
 	if f.IsPart() { // its name has the nodes
 		return fmt.Sprintf("fault%s: %s", lasted, flat.Name(f)), ""
 	}
-	return fmt.Sprintf("fault at %s%s: %s", nodes, lasted, flat.Name(f)), ""
+	return fmt.Sprintf("fault on %s%s: %s", nodes, lasted, flat.Name(f)), ""
 }
 
 // momentOf returns the call or the message for which an injection has waited, or nothing.

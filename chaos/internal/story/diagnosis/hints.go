@@ -16,12 +16,12 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 
 	switch {
 	case c.Exit != nil && c.Exit.mayBeDeliberate() && !hasCause:
-		hints = append(hints, "If the node exits on purpose, declare its last line with --exits or the field exits of x-raftlab. "+
+		hints = append(hints, "If the node exits on purpose, declare its last line with --exits or exits in x-raftlab. "+
 			"A crash loop still fails.")
 	case c.Exit == nil && c.Symptom == Crashed:
-		hints = append(hints, "If the line reports no bug, declare it with --harmless or the field harmless of x-raftlab.")
+		hints = append(hints, "If the line is not a bug, declare it with --harmless or harmless in x-raftlab.")
 	case len(c.reports) == 0 && len(hints) == 0:
-		hints = append(hints, "The client has no function status, so the story lacks the roles, terms and indexes of the nodes.")
+		hints = append(hints, "The client has no status operation, so the events show no roles, terms or indexes.")
 	}
 	return hints
 }
@@ -35,26 +35,26 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 	switch {
 	case c.rival.Term > 0 && !hasCause:
 		hints = append(hints, "If a term may have several leaders by design, as in openraft, report term * N + leader id as the term, "+
-			"with N above all ids.")
+			"with N greater than any ID.")
 		if lacks(func(s harness.Status) bool { return s.Vote != nil }) {
-			hints = append(hints, "The field vote in the status would show whether a node has voted twice.")
+			hints = append(hints, "Adding vote to the status would show whether a node voted twice.")
 		}
 	case hasCause:
 	case c.Stall != nil && len(c.reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
-		hints = append(hints, "A node has given no status since its restart. If it only starts slowly, declare that time with --recovery.")
+		hints = append(hints, "A node has reported no status since it restarted. If it is just slow to start, raise --recovery.")
 	case c.Symptom == RefusedWrite && c.isDescribed():
-		hints = append(hints, "If such a reply does not rule out that the write takes effect, remove it from not-executed.")
+		hints = append(hints, "If the write can still take effect after such a reply, remove it from not-executed.")
 	case c.Symptom == RefusedWrite:
 		hints = append(hints, "A client may report failed only if the write can never take effect; otherwise the outcome is unknown.")
 	case c.missed != nil && c.refusalExplains(*c.missed):
-		hints = append(hints, "A leader has refused another write of this key. If that took effect, its outcome must be unknown.")
+		hints = append(hints, "A leader rejected another write to this key. If that took effect, its outcome must be unknown.")
 	case c.missed != nil && len(c.reports) == 0 && !c.Symptom.Loses():
 		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
 	case !slices.Contains(damage, c.Symptom):
 	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
-		hints = append(hints, "The fields applied and hash in the status would show which replica goes wrong first, and when.")
+		hints = append(hints, "Adding applied and hash to the status would show which replica diverges first, and when.")
 	case lacks(func(s harness.Status) bool { return s.LastIndex > 0 }):
-		hints = append(hints, "The fields commit and last_index in the status would show whether a log loses a committed entry.")
+		hints = append(hints, "Adding commit and last_index to the status would show whether a log loses a committed entry.")
 	}
 	return hints
 }

@@ -87,7 +87,7 @@ var swallowed = regexp.MustCompile(`^.*\bpanic serving \S+: `)
 
 func titleOfReport(line string) string {
 	if swallowed.MatchString(line) {
-		return "A request handler panicked, and its node went on: " + gist(swallowed.ReplaceAllString(line, ""))
+		return "A request handler panicked, and its node kept running: " + gist(swallowed.ReplaceAllString(line, ""))
 	}
 	return "A node reported a bug in its log: " + gist(line)
 }
@@ -102,7 +102,7 @@ func (c *incident) describeOther() {
 	for i, id := range c.Violation.Operations[:min(len(c.Violation.Operations), operationsMax)] {
 		op := c.byID[id]
 		if i == 0 {
-			c.quoteExchange("the wrong answer", op)
+			c.quoteExchange("the wrong reply", op)
 		}
 
 		switch {
@@ -168,7 +168,7 @@ func (c *incident) describeMiss(m miss) {
 		c.proveOperation(m.proof, "")
 	}
 	c.proveOperation(m.wrong, ": wrong")
-	c.quoteExchange("the wrong answer", m.wrong)
+	c.quoteExchange("the wrong reply", m.wrong)
 	c.quoteExchange("the missed write", m.write)
 
 	if back, cameBack := c.comeback(m); cameBack && c.Symptom.Independent() {
@@ -185,18 +185,18 @@ func (c *incident) describeMiss(m miss) {
 func (c *incident) titleOfMiss(m miss) string {
 	switch c.Symptom {
 	case DeposedRead:
-		return "A deposed leader answered a read with stale data"
+		return "A deposed leader served a stale read"
 	case DeposedWrite:
 		return "A deposed leader acknowledged a write that never took effect"
 	case LeaderRead:
 		return "The leader acknowledged a write before its own reads showed it"
 	case FollowerRead:
-		return "A read at a follower returned stale data"
+		return "A follower served a stale read"
 	case StaleRead:
 		return "A read returned stale data"
 	case NewLeaderRead:
 		if c.after(m.wrong).Role == leaderRole {
-			return "A new leader answered a read with stale data"
+			return "A new leader served a stale read"
 		}
 		return "A read returned stale data right after an election"
 	case LostWrite:
@@ -224,13 +224,13 @@ func (c *incident) proveOperation(op operation, remark string) {
 
 	switch {
 	case op.Outcome == linearizability.Failed:
-		c.prove(op.Call, node, "%s gets %s, which fails", withRole(node, before), request(op))
+		c.prove(op.Call, node, "%s receives %s, which fails", withRole(node, before), request(op))
 	case !succeeded(op):
-		c.prove(op.Call, node, "%s gets %s, whose outcome is unknown", withRole(node, before), request(op))
+		c.prove(op.Call, node, "%s receives %s, whose outcome is unknown", withRole(node, before), request(op))
 	case before.Term == after.Term && before.Role == after.Role || c.calledLeader(op) && isRead(op):
 		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
 	case sampled > op.Call+sampleLag || c.calledLeader(op):
-		c.prove(op.Call, node, "%s gets %s", withRole(node, before), request(op))
+		c.prove(op.Call, node, "%s receives %s", withRole(node, before), request(op))
 		fallthrough
 	default: // the samples do not show the role at the reply
 		c.prove(op.Return, node, "%s %s%s", node, answer(op), remark)
@@ -247,7 +247,7 @@ func (c *incident) quoteExchange(what string, op operation) {
 
 	c.details = append(c.details, fmt.Sprintf("%s: %s → %s", what, humanize.Shorten(e.Request, exchangeMax), humanize.Shorten(e.Reply, exchangeMax)))
 	if e.Line != "" {
-		c.details = append(c.details, "  its meaning comes from the line  "+humanize.Shorten(e.Line, exchangeMax))
+		c.details = append(c.details, "  classified by the line  "+humanize.Shorten(e.Line, exchangeMax))
 	}
 }
 
@@ -279,7 +279,7 @@ func answer(op operation) string {
 	case op.Got != nil:
 		return "answers " + request(op) + " with " + humanize.Shorten(*op.Got, valueMax)
 	case op.Kind == linearizability.CAS && !op.Swapped:
-		return "refuses " + request(op)
+		return "rejects " + request(op)
 	}
 	return "acknowledges " + request(op)
 }

@@ -156,7 +156,7 @@ func (c *incident) stopLines() (lines []weighedLine) {
 	for _, e := range c.events {
 		isGraceful := e.downAt > e.toldAt() && len(e.nodes) > 0
 		if isGraceful {
-			line := Line{e.downAt, "the shutdown of " + humanize.List(e.nodes) + " is complete"}
+			line := Line{e.downAt, "shutdown completes on " + humanize.List(e.nodes)}
 			if len(e.nodes) == 1 {
 				line.Text = e.nodes[0] + " has exited"
 			}

@@ -128,11 +128,11 @@ func (c *incident) linkLines(victims []string) (texts []string) {
 
 	switch {
 	case told == 0:
-		return []string{"no request between " + humanize.List(victims) + " and the connected nodes during the stall"}
+		return []string{"no requests between " + humanize.List(victims) + " and the connected nodes during the stall"}
 	case len(fields) == 0:
-		return append(texts, "the lab cannot decode these messages, so it cannot tell whether one was refused")
+		return append(texts, "the lab cannot decode these messages, so it cannot tell whether any was rejected")
 	case fields[0].IsNumbered():
-		return append(texts, "the lab has no schema for this protobuf: fields go by number, and 0 or false is omitted")
+		return append(texts, "the lab has no schema for this protobuf: fields are shown by number, and 0 or false is omitted")
 	}
 	return texts
 }
@@ -141,7 +141,7 @@ func (c *incident) linkLines(victims []string) (texts []string) {
 func (e *exchange) lines() []string {
 	switch {
 	case isRefusal(e.answer):
-		return []string{e.String(), "  last refused: " + contentOf(e.answered), "  its reply: " + contentOf(e.answer)}
+		return []string{e.String(), "  last rejected: " + contentOf(e.answered), "  its reply: " + contentOf(e.answer)}
 	case contentOf(e.answered) != "":
 		return []string{e.String(), "  last answered: " + contentOf(e.answered), "  its reply: " + contentOf(e.answer)}
 	case contentOf(e.lastReply) != "":

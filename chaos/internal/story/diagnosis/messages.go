@@ -121,7 +121,7 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 		delivers := func(o appendRequest) bool { return o.last >= r.commit && o.Arrived != 0 && o.Arrived <= r.Sent }
 		mayBeAlone := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From <= r.Sent })
 		if !mayBeAlone && !slices.ContainsFunc(own, delivers) {
-			lines[unsentCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, which no follower has got", r.From, r.commit)}
+			lines[unsentCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, which no follower has received", r.From, r.commit)}
 		}
 
 		// Some leaders send each follower a commit index no higher than its matched entries, so none may have accepted a newer entry.
@@ -130,7 +130,7 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 		confirmsOwn := func(o appendRequest) bool { return confirms(o) && termAt(own, o.last) == r.term }
 		isOld := 0 < term && term < r.term && isNews && r.Sent >= c.window.From
 		if isOld && slices.ContainsFunc(own, confirms) && !slices.ContainsFunc(own, confirmsOwn) {
-			lines[oldCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, an entry of term %d, in term %d", r.From, r.commit, term, r.term)}
+			lines[oldCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, an entry from term %d, in term %d", r.From, r.commit, term, r.term)}
 		}
 	}
 }

@@ -59,10 +59,10 @@ func (s *separation) doubt(isDoubtful func(operation) bool) {
 
 func (c *incident) describeRefusal(write operation) {
 	node := c.server(write)
-	c.title = "A refused write took effect"
-	c.prove(write.Call, node, "%s gets %s", withRole(node, c.before(write)), request(write))
-	c.prove(end(write), node, "the reply counts as a refusal, so the write must have no effect")
+	c.title = "A rejected write took effect"
+	c.prove(write.Call, node, "%s receives %s", withRole(node, c.before(write)), request(write))
+	c.prove(end(write), node, "the reply counts as a rejection, so the write must have no effect")
 	c.proveOperation(c.byID[c.Violation.Operations[0]], ": wrong")
-	c.quoteExchange("the refusal", write)
-	c.quoteExchange("the wrong answer", c.byID[c.Violation.Operations[0]])
+	c.quoteExchange("the rejection", write)
+	c.quoteExchange("the wrong reply", c.byID[c.Violation.Operations[0]])
 }

@@ -33,10 +33,10 @@ func (c *incident) describeStates() {
 	}
 
 	if c.states[0].Node == c.states[1].Node {
-		c.title = "A replica has other data than before at one position"
+		c.title = "A replica's data changed at the same log position"
 	}
 	for _, s := range c.states {
-		c.prove(s.At, s.Node, "%s has the hash %.16s at index %d", withRole(s.Node, *s.Status), s.Status.Hash, s.Status.Applied)
+		c.prove(s.At, s.Node, "%s has hash %.16s at index %d", withRole(s.Node, *s.Status), s.Status.Hash, s.Status.Applied)
 	}
 
 	agreed := c.lastAgreement()
@@ -51,11 +51,11 @@ func (c *incident) describeStates() {
 func firstDifference(agreed *harness.Status, differs uint64) string {
 	switch {
 	case agreed == nil:
-		return fmt.Sprintf("the replicas first differ at index %d or before", differs)
+		return fmt.Sprintf("the replicas first differ at or before index %d", differs)
 	case agreed.Applied+1 == differs:
 		return fmt.Sprintf("the replicas first differ at index %d", differs)
 	}
-	return fmt.Sprintf("the replicas are equal at index %d, and first differ at an index from %d to %d", agreed.Applied, agreed.Applied+1, differs)
+	return fmt.Sprintf("the replicas match at index %d, and diverge between index %d and %d", agreed.Applied, agreed.Applied+1, differs)
 }
 
 // lastAgreement returns the first sample with the last state that both replicas have had, or zero. A restarted node passes through its

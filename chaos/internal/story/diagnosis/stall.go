@@ -23,8 +23,8 @@ import (
 var stallTitles = map[liveness.Symptom]string{
 	liveness.NoLeader:         "A connected majority had no leader",
 	liveness.EndlessElections: "A connected majority held endless elections",
-	liveness.NoCommit:         "A leader with a majority committed no write",
-	liveness.NoRead:           "The cluster took writes, but answered no read",
+	liveness.NoCommit:         "A leader with a quorum committed no writes",
+	liveness.NoRead:           "The cluster accepted writes, but served no reads",
 	liveness.UnservedClient:   "No node served a client",
 	liveness.RefusedCommand:   "A command never succeeded",
 	liveness.StuckFollower:    "A connected follower was stuck",
@@ -42,16 +42,16 @@ func (c *incident) describeStall() {
 	if s := c.Stall; s != nil {
 		c.title = stallTitles[s.Symptom]
 		if s.Symptom == liveness.NoCommit && len(c.reports) == 0 {
-			c.title = "A connected majority acknowledged no write"
+			c.title = "A connected majority acknowledged no writes"
 		}
 		if s.Refused {
-			c.title = "A leader with a majority refused writes"
+			c.title = "A leader with a quorum rejected writes"
 		}
 		if name := s.CommandName(); name != "" {
-			c.title = fmt.Sprintf("The command %s never succeeded", name)
+			c.title = fmt.Sprintf("The %s command never succeeded", name)
 		}
 
-		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
+		c.prove(s.From, s.Follower, "the stall begins: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
 		if line, count := c.mostRepeated(); count >= repeatedMin {
 			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
@@ -110,7 +110,7 @@ func (c *incident) proveRefusal() {
 
 	if writes := byError[commonest]; len(writes) > 0 {
 		node := c.server(writes[0])
-		c.prove(writes[0].Call, node, "the error of %s at the leader: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
+		c.prove(writes[0].Call, node, "the leader fails %s with: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
 	}
 }
 
@@ -152,9 +152,9 @@ func (c *incident) proveLastStatuses() {
 		text := statusText(c.lastStatus(node))
 		switch {
 		case c.Roster.Known(c.stalledUntil()).Last(node).Standing != roster.Voter:
-			text += "; no voter"
+			text += "; not a voter"
 		case !c.isStalled(node):
-			text += "; outside of the majority"
+			text += "; outside the majority"
 		case c.Stall.Symptom == liveness.NoLeader || c.Stall.Symptom == liveness.EndlessElections:
 			text += c.campaignsOf(node)
 		}
@@ -180,7 +180,7 @@ func (c *incident) campaignsOf(node string) string {
 
 	text := fmt.Sprintf("; began the stall in term %d", during[0].Status.Term)
 	if !slices.ContainsFunc(during, func(s monitoring.Sample) bool { return s.Status.Role != "follower" }) {
-		text += ", and was a follower in each status"
+		text += ", and was a follower throughout"
 	}
 	return text
 }

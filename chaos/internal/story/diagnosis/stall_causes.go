@@ -14,20 +14,20 @@ import (
 
 // The usual bugs behind a stall.
 var (
-	hastyCandidate = bug{"election-storm", "A candidate tries again without waiting for its election timeout", "paper §5.2",
-		"Begin an election only when a random timeout has passed."}
-	noCheckQuorum = bug{"no-check-quorum", "A leader without a majority keeps its followers from an election", "thesis §6.2",
+	hastyCandidate = bug{"election-storm", "A candidate retries without waiting for its election timeout", "paper §5.2",
+		"Start an election only after a randomized timeout."}
+	noCheckQuorum = bug{"no-check-quorum", "A leader without a quorum keeps its followers from campaigning", "thesis §6.2",
 		"Use CheckQuorum: step down if no majority has replied within an election timeout."}
-	leaderWithoutDisk = bug{"leader-without-disk", "A leader that cannot write goes on sending heartbeats", "thesis §6.2",
+	leaderWithoutDisk = bug{"leader-without-disk", "A leader that cannot write keeps sending heartbeats", "thesis §6.2",
 		"Step down or exit if a write has not completed within an election timeout."}
-	refusingLeader = bug{"refusing-leader", "The leader stays in a state in which it refuses writes", "thesis §3.10",
-		"Give each such state an end; abort a leadership transfer after an election timeout."}
+	refusingLeader = bug{"refusing-leader", "The leader is stuck in a state that rejects writes", "thesis §3.10",
+		"Put a timeout on every such state; abort a leadership transfer after an election timeout."}
 	stuckApply = bug{"stuck-apply", "A follower does not apply entries that it knows to be committed", "paper Figure 2",
-		"Wake the apply loop whenever commitIndex is above lastApplied, also after a snapshot."}
+		"Wake the apply loop whenever commitIndex exceeds lastApplied, including after a snapshot."}
 	stuckSnapshot = bug{"stuck-snapshot", "A follower does not get past the leader's snapshot", "paper §7",
 		"Send it if nextIndex is compacted, retry after errors, and accept the entry after it."}
-	unheardTerm = bug{"unheard-term", "A node does not learn of the later term of another", "paper §5.1",
-		"Refuse each request of an older term with a reply that has the own term, also a PreVote."}
+	unheardTerm = bug{"unheard-term", "A node never learns of another node's higher term", "paper §5.1",
+		"Reject every request from an older term, even a PreVote, and reply with the current term."}
 )
 
 // stallCauses returns the bug that the last statuses show, or nothing. That no candidate wins, or that a follower stays behind, shows none.
@@ -36,7 +36,7 @@ func (c *incident) stallCauses() []Cause {
 	switch {
 	case s == nil:
 	case c.snapshotsDuringStall() >= snapshotsMin:
-		return []Cause{stuckSnapshot.because(fmt.Sprintf("one node got %d messages with a snapshot", c.snapshotsDuringStall()))}
+		return []Cause{stuckSnapshot.because(fmt.Sprintf("one node received %d snapshot messages", c.snapshotsDuringStall()))}
 	case s.Symptom == liveness.EndlessElections:
 		return c.causesOfElections()
 	case s.Symptom == liveness.NoLeader:
@@ -97,9 +97,9 @@ func (c *incident) causesOfNoLeader() []Cause {
 	switch {
 	case len(s.Connected) == 0 || len(c.withRole("follower", s.Connected)) < len(s.Connected):
 	case len(deposed) > 0 && slices.Contains(s.Beside, liveness.BadDisks):
-		return []Cause{leaderWithoutDisk.because(deposed[0] + " still led, and the others stayed followers")}
+		return []Cause{leaderWithoutDisk.because(deposed[0] + " remained the leader, and the others stayed followers")}
 	case len(deposed) > 0 && mayBeHeard:
-		return []Cause{noCheckQuorum.because(deposed[0] + " still led, and the others stayed followers")}
+		return []Cause{noCheckQuorum.because(deposed[0] + " remained the leader, and the others stayed followers")}
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (c *incident) causesOfLag() []Cause {
 	case follower.LastIndex >= c.lastStatus(leaders[0]).Applied: // it may have the entries
 		return nil
 	case follower.Term > c.lastStatus(leaders[0]).Term && follower.Applied >= leader.Snapshot:
-		return []Cause{unheardTerm.because(fmt.Sprintf("%s was in term %d, and its leader stayed in an older one", node, follower.Term))}
+		return []Cause{unheardTerm.because(fmt.Sprintf("%s was in term %d, but its leader stayed in an older one", node, follower.Term))}
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (c *incident) causesOfNoCommit() []Cause {
 	})
 	refusedAll := writes[linearizability.Failed] > 0 && writes[linearizability.Unknown] == 0
 	if wroteBefore && refusedAll { // before its first write, the logs of its followers may conflict with its own
-		return []Cause{refusingLeader.because(leaders[0] + " led, and refused each write")}
+		return []Cause{refusingLeader.because(leaders[0] + " was the leader, and rejected every write")}
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (c *incident) story() (lines []Line) {
 	evidence := c.evidence(victims)
 	if len(c.proofs) == 0 && c.Reason != "" {
 		length = min(length, unprovenLinesMax)
-		evidence = append(evidence, "in the end: "+c.Reason)
+		evidence = append(evidence, "at the end: "+c.Reason)
 	}
 
 	for {
@@ -175,8 +175,8 @@ func omission(omitted []weighedLine) (lines []Line) {
 		}
 	}
 
-	text := "not shown: " + humanize.Count(len(omitted), "further event")
-	separator := ", among them "
+	text := "not shown: " + humanize.Count(len(omitted), "more event")
+	separator := ", including "
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		text += separator + humanize.Faults([]string{name})
 		if len(nodes[name]) > 0 {
@@ -251,7 +251,7 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 
 		line := weighedLine{Line: Line{e.toldAt(), e.text}, weight: w, fault: e}
 		if line.At > c.window.To {
-			line.Line = Line{e.From, "the lab begins to inject this fault: " + e.text}
+			line.Line = Line{e.From, "fault injection starts: " + e.text}
 		}
 		if e.name == "" || e.answer == linearizability.Failed { // the work of clients, or a refused command
 			line.series = shape(e.text) + humanize.List(e.nodes)

@@ -93,7 +93,7 @@ func (c *incident) voterLines() []weighedLine {
 	voters := changes.Apply(c.Scheduled[0].Voters())
 	text := "the voters are now " + cmp.Or(humanize.List(slices.Sorted(slices.Values(voters))), "unknown")
 	if learners := changes.With(slices.Sorted(maps.Keys(c.Samples)), roster.Learner); len(learners) > 0 {
-		text += "; without a vote: " + humanize.List(learners)
+		text += "; non-voters: " + humanize.List(learners)
 	}
 	return []weighedLine{{Line: Line{changes[len(changes)-1].At, text}, weight: proving}}
 }
@@ -110,7 +110,7 @@ func (c *incident) positionLines() []weighedLine {
 		text = fmt.Sprintf("this write has index %d", write.Index)
 		commits := func(s monitoring.Sample) bool { return s.At >= write.Call && s.Status.Commit >= write.Index }
 		if i := slices.IndexFunc(c.reports, commits); i >= 0 {
-			text += fmt.Sprintf(", which %s is the first to show as committed", withRole(c.reports[i].Node, *c.reports[i].Status))
+			text += fmt.Sprintf(", which %s is the first to report as committed", withRole(c.reports[i].Node, *c.reports[i].Status))
 		}
 	}
 
@@ -135,5 +135,5 @@ func (c *incident) commitAround(write operation) string {
 	if moved == "" {
 		return ""
 	}
-	return fmt.Sprintf("around this write, %s shows %s", withRole(leader, *after.Status), moved)
+	return fmt.Sprintf("around this write, %s reports %s", withRole(leader, *after.Status), moved)
 }

@@ -92,7 +92,7 @@ func (c *incident) describeRivals() {
 	ofTerm := sets.Filter(grants, func(g grant) bool { return g.term == first.Term })
 	switch {
 	case len(ofTerm) == 0:
-		c.details = append(c.details, "the lab has no vote messages that it can decode, so it cannot tell who elected them")
+		c.details = append(c.details, "no vote messages could be decoded, so it is unknown who elected them")
 	case !c.proveDoubleVote(ofTerm):
 		c.proveVoters(first, grants)
 		c.proveVoters(second, grants)
@@ -155,7 +155,7 @@ func (c *incident) proveVoters(leader monitoring.Election, grants []grant) {
 	lacksMajority := 2*len(voters) <= len(c.Samples)
 	for _, g := range received {
 		if lacksMajority && g.term < leader.Term && g.voter != g.candidate && g.arrived >= campaign {
-			c.prove(g.arrived, leader.Node, "%s, a candidate in term %d, receives %s's vote of term %d", leader.Node, leader.Term, g.voter, g.term)
+			c.prove(g.arrived, leader.Node, "%s, a candidate in term %d, receives %s's vote from term %d", leader.Node, leader.Term, g.voter, g.term)
 			c.votes |= countedOldVote
 		}
 	}

@@ -205,9 +205,9 @@ func (u *bundle) fate() string {
 	case lost == len(u.messages):
 		return "never delivered"
 	case lost > 0:
-		return "held up or lost"
+		return "delayed or lost"
 	case u.kind == undelivered:
-		return "held up"
+		return "delayed"
 	case delay < pause:
 		return ""
 	case len(u.messages) > 1:

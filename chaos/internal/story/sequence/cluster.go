@@ -118,7 +118,7 @@ func (s Scene) Diagram() *Cluster {
 	}
 
 	if full := s.Traffic.Full; full != 0 && full <= s.To {
-		text := fmt.Sprintf("the record was full at %.3f s, so all later messages are missing", full.Seconds())
+		text := fmt.Sprintf("the message buffer filled up at %.3f s, so later messages are missing", full.Seconds())
 		c.Rows = slices.Insert(c.Rows, 0, Row{Kind: omission, Text: text})
 	}
 	return c
@@ -164,7 +164,7 @@ func (s Scene) stateOf(node string, at time.Duration) State {
 // phases have letters, as the figures of the Raft paper do.
 func (s Scene) phases() []phase {
 	end := s.To + 1
-	all := []phase{{Interval: control.Interval{From: s.From, To: end}, title: "no leader is known"}}
+	all := []phase{{Interval: control.Interval{From: s.From, To: end}, title: "no known leader"}}
 	for _, e := range s.Elections {
 		last := &all[len(all)-1]
 		from := s.campaignOf(e)
@@ -239,7 +239,7 @@ func (s Scene) rowsOf(p phase, terse bool) []Row {
 		hidden = append(hidden, humanize.Count(b.folded, "more message")+" like those above, such as heartbeats")
 	}
 	if inVain > 0 {
-		hidden = append(hidden, humanize.Count(inVain, "refused or undelivered message")+" not drawn")
+		hidden = append(hidden, humanize.Count(inVain, "rejected or undelivered message")+" not shown")
 	}
 	return append(rows, Row{Kind: closing, At: p.To - 1, Text: strings.Join(hidden, "; ")})
 }
@@ -260,7 +260,7 @@ func (s Scene) acknowledgements(p phase) (rows []Row) {
 
 		r := &rows[slices.IndexFunc(rows, func(r Row) bool { return r.To[0] == node })]
 		r.At = max(r.At, n.At)
-		r.Text = fmt.Sprintf("%s has acknowledged %s", node, humanize.Count(counts[node], "write"))
+		r.Text = fmt.Sprintf("%s acknowledged %s", node, humanize.Count(counts[node], "write"))
 	}
 	return rows
 }
@@ -284,7 +284,7 @@ func shorten(rows []Row) (short []Row) {
 			short = append(short, Row{Kind: omission, At: r.At})
 		}
 		omitted++
-		short[len(short)-1].Text = "⋯ " + humanize.Count(omitted, "row") + " left out ⋯"
+		short[len(short)-1].Text = "⋯ " + humanize.Count(omitted, "row") + " omitted ⋯"
 	}
 	return short
 }

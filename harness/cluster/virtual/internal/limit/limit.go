@@ -46,9 +46,9 @@ import (
 
 // The verdict of a run contains these sentences.
 const (
-	WholeWrites = "a kill in virtual time never interrupts a write of a node that has files in Node.Data " +
+	WholeWrites = "a kill in virtual time never interrupts a write on a node that has files in Node.Data " +
 		"(use only Node.FS, or real processes)"
-	WeakPause   = "a pause in virtual time stops only the network, and timers continue, which hides bugs with leases (use real processes)"
+	WeakPause   = "a pause in virtual time stops only the network; timers keep running, which hides lease bugs (use real processes)"
 	LargeBuffer = "a connection held more data than Linux would, because of Backend.Buffer, so a write did not block"
 	DurableMove = "in virtual time, a rename between two directories makes both durable"
 	FreeNames   = "the simulated disk never returns ENOSPC on create or mkdir (use real processes)"
@@ -58,12 +58,12 @@ const (
 
 // Refused is the limit for a call that has failed. The function that made the call may be unknown.
 func Refused(what, function string) string {
-	return fmt.Sprintf("the program asked for %s%s, which virtual time does not have (use containers)", what, in(function))
+	return fmt.Sprintf("the binary asked for %s%s, which virtual time does not support (use containers)", what, in(function))
 }
 
 // Ignored is the limit for a call that has succeeded.
 func Ignored(what, function string) string {
-	return fmt.Sprintf("the program asked for %s%s, which has no effect in virtual time (use containers)", what, in(function))
+	return fmt.Sprintf("the binary asked for %s%s, which has no effect in virtual time (use containers)", what, in(function))
 }
 
 func in(function string) string {
