@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -20,22 +21,39 @@ import (
 	"raftlab/internal/testenv"
 )
 
-var kvd, agent string
+// programDir has the programs that the tests have compiled.
+var programDir string
+
+var (
+	kvd   = lazily(kvdtest.Package)
+	agent = lazily("raftlab/chaos/agent")
+)
+
+// lazily returns a function that returns the path of a program. Only its first call compiles the program.
+func lazily(pkg string) func(*testing.T) string {
+	build := sync.OnceValues(func() (string, error) { return kvdtest.Build(programDir, pkg) })
+
+	return func(t *testing.T) string {
+		t.Helper()
+		testenv.Long(t)
+		path, err := build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+}
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "kvd")
-	if err == nil {
-		kvd, err = kvdtest.Build(dir, kvdtest.Package)
-	}
-	if err == nil {
-		agent, err = kvdtest.Build(dir, "raftlab/chaos/agent")
-	}
+	var err error
+	programDir, err = os.MkdirTemp("", "kvd")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+
 	code := m.Run()
-	os.RemoveAll(dir)
+	os.RemoveAll(programDir)
 	if code == 0 {
 		if err := goleak.Find(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -48,7 +66,7 @@ func TestMain(m *testing.M) {
 func TestSeparateNetworkNamespacesCutLinksWithoutAProxy(t *testing.T) {
 	testenv.Linux(t)
 	if os.Geteuid() != 0 {
-		_, err := Start(t.Context(), kvdtest.New("", kvd), Options{Nodes: 2, Dir: t.TempDir(), Separate: true})
+		_, err := Start(t.Context(), kvdtest.New("", kvd(t)), Options{Nodes: 2, Dir: t.TempDir(), Separate: true})
 		if !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "root") {
 			t.Errorf("without root, Start returned %v, want ErrUnsupported and the word root", err)
 		}
@@ -107,7 +125,7 @@ func startKVD(t *testing.T, nodes int) (*Cluster, *kvdtest.System) {
 func startWith(t *testing.T, o Options) (*Cluster, *kvdtest.System) {
 	t.Helper()
 	testenv.Linux(t)
-	system := kvdtest.New("", kvd)
+	system := kvdtest.New("", kvd(t))
 	o.Dir = t.TempDir()
 	c, err := Start(kvdtest.Deadline(t, 20*time.Second), system, o)
 	if err != nil {
@@ -181,7 +199,7 @@ func TestLeftoversReturnsTheNodesThatStillRun(t *testing.T) {
 
 func TestAnErrorAtTheStartContainsTheEndOfTheLog(t *testing.T) {
 	testenv.Linux(t)
-	system := kvdtest.New("", kvd)
+	system := kvdtest.New("", kvd(t))
 	_, err := Start(kvdtest.Deadline(t, 20*time.Second), badFlag{system}, Options{Nodes: 2, Dir: t.TempDir()})
 	if err == nil || !strings.Contains(err.Error(), "n1 ended with code 2") || !strings.Contains(err.Error(), "flag provided but not defined") {
 		t.Fatalf("with an unknown flag, Start returned %v, want the exit code and the log of n1", err)

@@ -12,13 +12,13 @@ import (
 
 func TestDisksOfProcessesPassTheConformanceTest(t *testing.T) {
 	testenv.Long(t)
-	if err := CheckDisks(t.Context(), []string{agent}); errors.Is(err, harness.ErrUnsupported) {
+	if err := CheckDisks(t.Context(), []string{agent(t)}); errors.Is(err, harness.ErrUnsupported) {
 		testenv.Require(t, err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
 	kvdtest.Disks(t, func(t *testing.T, nodes int) (kvdtest.DiskCluster, *kvdtest.System) {
-		return startWith(t, Options{Nodes: nodes, DiskAgent: []string{agent}})
+		return startWith(t, Options{Nodes: nodes, DiskAgent: []string{agent(t)}})
 	})
 }
 

@@ -17,7 +17,10 @@ import (
 	"raftlab/internal/testenv"
 )
 
-const labDirectory = "RAFTLAB_TEST_LAB_DIRECTORY"
+const (
+	labDirectory = "RAFTLAB_TEST_LAB_DIRECTORY"
+	labProgram   = "RAFTLAB_TEST_LAB_PROGRAM"
+)
 
 // The test starts a copy of itself as the lab, and kills the copy with SIGKILL, so that the lab cannot clean up. After the
 // kill, all nodes must end, including a paused node.
@@ -32,8 +35,9 @@ func TestAllNodesEndWhenTheLabIsKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	program := kvd(t)
 	lab := exec.CommandContext(kvdtest.Deadline(t, 30*time.Second), self, "-test.run", "^TestAllNodesEndWhenTheLabIsKilled$")
-	lab.Env = append(os.Environ(), labDirectory+"="+t.TempDir())
+	lab.Env = append(os.Environ(), labDirectory+"="+t.TempDir(), labProgram+"="+program, "TMPDIR="+t.TempDir())
 	out, err := lab.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +77,7 @@ func zombie(pid int) bool {
 }
 
 func beALab(t *testing.T, dir string) {
-	c, err := Start(t.Context(), kvdtest.New("", kvd), Options{Nodes: 2, Dir: dir})
+	c, err := Start(t.Context(), kvdtest.New("", os.Getenv(labProgram)), Options{Nodes: 2, Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,31 +28,18 @@ import (
 	"raftlab/linearizability"
 )
 
-var kvd string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "kvd")
-	if err == nil {
-		kvd, err = kvdtest.Build(dir, kvdtest.Package)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(dir)
-	if code == 0 {
-		if err := goleak.Find(); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func startKVD(t *testing.T, nodes int) (*process.Cluster, *kvdtest.System) {
 	t.Helper()
+	testenv.Long(t)
 	testenv.Linux(t)
+
+	kvd, err := kvdtest.Build(t.TempDir(), kvdtest.Package)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	system := kvdtest.New("", kvd)
 	c, err := process.Start(withDeadline(t, 20*time.Second), system, process.Options{Nodes: nodes, Dir: t.TempDir()})
 	if err != nil {

@@ -45,6 +45,7 @@ func TestMain(m *testing.M) {
 // probe returns a service that runs the probe.
 func probe(t *testing.T, args ...string) protocol.Spec {
 	t.Helper()
+	testenv.Long(t)
 	_, missing := exec.LookPath("cc")
 	testenv.Require(t, errors.Join(missing, Check()))
 	if err := buildProbe(); err != nil {
