@@ -19,7 +19,7 @@ func TestARunThatEndsAfterTheSearchKeepsItsViolation(t *testing.T) {
 		t.Errorf("an interrupted run with a panic must be the failure of the search, but %q is removed", needless)
 	}
 	same, other := s.addLate(failingChild(2, "no panic in any log")), s.addLate(failingChild(3, "linearizable"))
-	if said := strings.Join(s.seen.others, "\n"); same == "" || other != "" || !strings.Contains(said, "seed 3 has another violation: linearizable") {
+	if said := strings.Join(s.seen.others, "\n"); same == "" || other != "" || !strings.Contains(said, "seed 3 has a different violation: linearizable") {
 		t.Errorf("want only the run of seed 3 kept and named; got %q", said)
 	}
 }

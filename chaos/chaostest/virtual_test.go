@@ -235,27 +235,27 @@ func TestMistakesAreExplained(t *testing.T) {
 		arguments []string
 		want      string // a regular expression, in which a dot also matches the end of a line
 	}{
-		"lock":        {"lock", nil, `virtual time stands still.*Release the lock before the call.*one of these goroutines:\s+goroutine \d+ \[sleep.*repeat: RAFTLAB_SEED=7 `},
-		"socket":      {"socket", nil, `virtual time stands still.*real socket.*waitForRealSocket`},
-		"busy":        {"busy", []string{"-test.timeout=10s"}, `virtual time stands still.*must return when its context ends:\s+goroutine \d+ \[syscall.*neverWait`},
-		"context":     {"context", nil, `Let them return when the context ends:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+ignoreTheContext.*and 2 more.*--- PASS`},
+		"lock":        {"lock", nil, `virtual time is stuck.*Release the lock before the call.*one of these goroutines:\s+goroutine \d+ \[sleep.*repeat: RAFTLAB_SEED=7 `},
+		"socket":      {"socket", nil, `virtual time is stuck.*real socket.*waitForRealSocket`},
+		"busy":        {"busy", []string{"-test.timeout=10s"}, `virtual time is stuck.*must return when its context ends:\s+goroutine \d+ \[syscall.*neverWait`},
+		"context":     {"context", nil, `Make them return when the context ends:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+ignoreTheContext.*and 2 more.*--- PASS`},
 		"panic":       {"panic", nil, `RAFTLAB_SEED=\d+\n.*panic: a bug`},
 		"interrupt":   {"interrupt", []string{"-test.v=false"}, `UNKNOWN: interrupted.*report: `},
 		"unconnected": {"unconnected", nil, `got UNKNOWN.*no node has connected to another; connect with Node.DialContext`},
 
-		"full connection":      {"net/rpc", nil, `virtual time stands still.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*Conn\).Write`},
-		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including those of the data`},
+		"full connection":      {"net/rpc", nil, `virtual time is stuck.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*Conn\).Write`},
+		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including the data checks`},
 		"shutdown with a lock": {"shutdown locks", nil, `one of these goroutines:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+lockedShutdown.*got UNKNOWN.*all other checks passed.*report: `},
 
 		"a scenario has a story":    {"scenarios", []string{"-test.run=^TestStore$/full-restart"}, `got FAIL.*title .*story .*repeat: .*--- FAIL: TestStore/full-restart`},
-		"only unfit scenarios":      {"scenarios", []string{"-test.run=^TestStore$/figure-8"}, `not run: needs.*nothing was tested.*--- SKIP`},
-		"a named scenario must fit": {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure-8"}, `not run: needs.*--- FAIL: TestStore/figure-8`},
+		"only unfit scenarios":      {"scenarios", []string{"-test.run=^TestStore$/figure-8"}, `not covered: needs.*nothing was tested.*--- SKIP`},
+		"a named scenario must fit": {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure-8"}, `not covered: needs.*--- FAIL: TestStore/figure-8`},
 		"a misspelt scenario":       {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure8"}, `did you mean figure-8`},
 
-		"unknown seeds are counted": {"unconnected", []string{"-seeds=3"}, `0 seeds passed and 3 had the verdict UNKNOWN, from 7 to 9.*UNKNOWN is 7:.*no node has connected`},
-		"a panic is not shrunk":     {"panic", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},
+		"unknown seeds are counted": {"unconnected", []string{"-seeds=3"}, `0 seeds passed and 3 ended UNKNOWN, from 7 to 9.*UNKNOWN seed is 7:.*no node has connected`},
+		"a panic is not shrunk":     {"panic", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only failed runs`},
 		"seed does not repeat":      {"once", []string{"-seeds=2"}, `the seed does not repeat its run: the seed failed in the same way in 0 of 3 repetitions`},
-		"fixed seed":                {"fixed seed", []string{"-seeds=2"}, `seed 8: the test has used another seed`},
+		"fixed seed":                {"fixed seed", []string{"-seeds=2"}, `seed 8: the test used a different seed`},
 		"seed 0":                    {"seed 0", nil, `RAFTLAB_SEED=0 cannot repeat`},
 		"no seeds":                  {"none", []string{"-seeds=0"}, `-seeds is 0; it must be at least 1`},
 	} {
@@ -272,7 +272,7 @@ func TestTheLabSaysWhatItWaitsForBeforeItGivesUp(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	output, _ := again(t, "busy", "-test.timeout=40s")
-	if !regexp.MustCompile(`(?s)has not advanced for 5s.*neverWait.*virtual time stands still`).MatchString(output) {
+	if !regexp.MustCompile(`(?s)has not advanced for 5s.*neverWait.*virtual time is stuck`).MatchString(output) {
 		t.Errorf("the output does not name the code after 5s:\n%s", output)
 	}
 }
@@ -309,7 +309,7 @@ func TestTheCommandThatRepeatsARunHasItsScheduleSeedPackageAndFlags(t *testing.T
 func TestAShortTimeoutOfManySeedsIsExplained(t *testing.T) {
 	t.Parallel()
 	output, _ := again(t, "idle", "-seeds=100000", "-test.timeout=6s")
-	if !strings.Contains(output, "the -timeout of go test ended the run") {
+	if !strings.Contains(output, "go test -timeout expired before") {
 		t.Errorf("the output does not name the timeout:\n%s", output)
 	}
 }

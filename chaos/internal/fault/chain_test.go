@@ -41,7 +41,7 @@ func TestATypeInAStepIsTheWordWithTheSameFault(t *testing.T) {
 
 func TestAStepWithAWrongFaultIsRefusedWithItsCause(t *testing.T) {
 	for plan, want := range map[string]string{
-		"cutt:b":             "no action and no type of fault",
+		"cutt:b":             "neither an action nor a fault type",
 		"chain:all":          "cannot be in a plan",
 		"delay:b+delay=soon": "is not a time",
 		"disk-full:b@vote-1": "can wait for a disk call",

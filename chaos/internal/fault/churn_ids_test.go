@@ -30,7 +30,7 @@ func place(node string) harness.Node { return harness.Node{Name: node, Address: 
 
 func TestTheEvidenceTellsOfATargetThatHasEndedUnlessItWasRemoved(t *testing.T) {
 	f := checkTargets([]string{"n1"}, Observations{Before: probes(running), After: probes(killed)})
-	if e := f.evidence(); !strings.Contains(e.Says, "n1 had ended") {
+	if e := f.evidence(); !strings.Contains(e.Says, "n1 had exited") {
 		t.Errorf("for a member that was killed, the evidence is %+v", e)
 	}
 	f = checkTargets([]string{"n1"}, Observations{Before: probes(running), After: probes(killed), Gone: []string{"n1"}})
@@ -232,9 +232,9 @@ func TestTheEvidenceOfAChurnNeedsNewIDs(t *testing.T) {
 		want   Outcome
 		says   string // in the evidence or the error
 	}{
-		"add":     {Add, func(*members) {}, Verified, "n4 joined with id 6, n4 with id 6 left"},
-		"remove":  {Remove, func(*members) {}, Verified, "n1 with id a left the cluster, n4 joined with id 7"},
-		"replace": {Replace, func(*members) {}, Verified, "n4 joined with id 6, n1 with id a left the cluster"},
+		"add":     {Add, func(*members) {}, Verified, "n4 joined with id 6, n4 (id 6) left"},
+		"remove":  {Remove, func(*members) {}, Verified, "n1 (id a) left the cluster, n4 joined with id 7"},
+		"replace": {Replace, func(*members) {}, Verified, "n4 joined with id 6, n1 (id a) left the cluster"},
 		"another fault has added a member": {
 			Replace, func(m *members) { m.now = configuration(5, "a@n1", "b@n2", "c@n3", "x@n9") }, Verified, "n4 joined with id 6"},
 		"the new node has an old id": {
@@ -288,10 +288,10 @@ func TestAWipeNeedsAKillARestartAndANewID(t *testing.T) {
 		want Outcome
 		says string // in the evidence or the error
 	}{
-		"wipe":                        {killed, died, "d", Verified, "n1 with id a left the cluster, n1 joined with id d"},
+		"wipe":                        {killed, died, "d", Verified, "n1 (id a) left the cluster, n1 joined with id d"},
 		"the node has its old id":     {killed, died, "a", Indeterminate, "a voter with a new id at n1:1"},
 		"the process has not ended":   {killed, alive, "d", Indeterminate, "had not ended"},
-		"the process ended by itself": {harness.Probe{State: harness.Exited, Exit: 1}, died, "d", Indeterminate, "not ended by SIGKILL"},
+		"the process ended by itself": {harness.Probe{State: harness.Exited, Exit: 1}, died, "d", Indeterminate, "not killed by SIGKILL"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			i, cluster, m := threeMembers(Wipe)

@@ -54,40 +54,40 @@ func TestAClockFaultNeedsClockReadingsAndNodeTicksAsEvidence(t *testing.T) {
 		want Outcome
 		says string
 	}{
-		"a step forward":       {honest, Verified, "n1 was off by 5s, and by 0s after the heal"},
-		"a step back":          {clockReadings(back, [4]time.Duration{0, 1000 * ms, 50 * ms, 300 * ms}), Verified, "n1 was off by -2s"},
-		"an offset":            {clockReadings(harness.ClockChange{Offset: -time.Minute}, unchanged), Verified, "n1 was off by -1m0s"},
-		"a fast clock":         {clockReadings(fast, [4]time.Duration{150 * ms, 8500 * ms, 50 * ms, 300 * ms}), Verified, "n1 ran at 3.00 times the real speed, and the node ticked at 2.83 times"},
-		"a slow clock":         {clockReadings(slow, [4]time.Duration{150 * ms, 300 * ms, 10 * ms, 300 * ms}), Verified, "n1 ran at 0.10"},
+		"a step forward":       {honest, Verified, "n1's clock was off by 5s, and by 0s after the heal"},
+		"a step back":          {clockReadings(back, [4]time.Duration{0, 1000 * ms, 50 * ms, 300 * ms}), Verified, "n1's clock was off by -2s"},
+		"an offset":            {clockReadings(harness.ClockChange{Offset: -time.Minute}, unchanged), Verified, "n1's clock was off by -1m0s"},
+		"a fast clock":         {clockReadings(fast, [4]time.Duration{150 * ms, 8500 * ms, 50 * ms, 300 * ms}), Verified, "n1's clock ran at 3.00 times real speed, and the node ticked at 2.83 times"},
+		"a slow clock":         {clockReadings(slow, [4]time.Duration{150 * ms, 300 * ms, 10 * ms, 300 * ms}), Verified, "n1's clock ran at 0.10"},
 		"no clock was changed": {&changedClock{}, Indeterminate, "no clock was changed"},
 		"a step forward that the ticks do not show": {clockReadings(forward, unchanged), Indeterminate, "though its clock was stepped forward by 5s"},
 		"a step back that the ticks do not show":    {clockReadings(back, unchanged), Indeterminate, "though its clock was stepped back by 2s"},
-		"a fast clock that the ticks do not show":   {clockReadings(fast, unchanged), Indeterminate, "n1 ticked at 1.00 times the real speed, not at about 3.00"},
-		"a slow clock that the ticks do not show":   {clockReadings(slow, unchanged), Indeterminate, "n1 ticked at 1.00 times the real speed, not at about 0.10"},
+		"a fast clock that the ticks do not show":   {clockReadings(fast, unchanged), Indeterminate, "n1 ticked at 1.00 times real speed, not at about 3.00"},
+		"a slow clock that the ticks do not show":   {clockReadings(slow, unchanged), Indeterminate, "n1 ticked at 1.00 times real speed, not at about 0.10"},
 		"the clock is correct after the change": {func() *changedClock {
 			b := clockReadings(forward, [4]time.Duration{2150 * ms, 3000 * ms, 50 * ms, 300 * ms})
 			return with(b, b.changed, func(r *harness.ClockReading) { r.Reads = r.At })
-		}(), Indeterminate, "after the change the clock of n1 was off by 0s, not by 5s"},
+		}(), Indeterminate, "after the change n1's clock was off by 0s, not by 5s"},
 		"the clock is correct before the heal": {func() *changedClock {
 			b := &early
 			b.during = clockReadings(forward, unchanged).during
 			return with(b, b.during, func(r *harness.ClockReading) { r.Reads = r.At })
-		}(), Indeterminate, "during the fault the clock of n1 was off by 0s"},
+		}(), Indeterminate, "during the fault n1's clock was off by 0s"},
 		"the clock is wrong after the heal": {func() *changedClock {
 			b := &slewed
 			b.after = map[string]harness.ClockReading{"n1": honest.after["n1"]}
 			return with(b, b.after, func(r *harness.ClockReading) { r.Reads = r.At.Add(5 * time.Second) })
-		}(), Indeterminate, "after the heal the clock of n1 was off by 5s"},
+		}(), Indeterminate, "after the heal n1's clock was off by 5s"},
 		"the clock was wrong before the fault": {func() *changedClock {
 			b := clockReadings(back, [4]time.Duration{0, 1000 * ms, 50 * ms, 300 * ms})
 			return with(b, b.before, func(r *harness.ClockReading) { r.Reads = r.At.Add(-2 * time.Second) })
-		}(), Indeterminate, "before the fault the clock of n1 was off by -2s"},
+		}(), Indeterminate, "before the fault n1's clock was off by -2s"},
 		"the node has no ticks after the heal": {func() *changedClock {
 			b := &stuck
 			b.after = map[string]harness.ClockReading{"n1": honest.after["n1"]}
 			return with(b, b.after, func(r *harness.ClockReading) { r.Ticks = honest.reset["n1"].Ticks })
 		}(), Indeterminate, "no ticks after the heal"},
-		"the clock was not read during the fault": {func() *changedClock { unread.during = nil; return &unread }(), Indeterminate, "the clock of n1 was not read during the fault"},
+		"the clock was not read during the fault": {func() *changedClock { unread.during = nil; return &unread }(), Indeterminate, "n1's clock was not read during the fault"},
 	} {
 		e := evidenceOf(Fault{Kind: ClockJump}, c.seen, Observations{Before: probes(running), During: probes(running), After: probes(running)})
 		if e.Outcome != c.want || !strings.Contains(e.Says, c.says) {
@@ -101,7 +101,7 @@ func TestTheEvidenceOfAClockSkewSaysWhetherANodeWaitsUntilWallClockTimes(t *test
 	for _, waits := range []bool{false, true} {
 		clock := &wallClock{by: map[string]time.Duration{"n1": time.Second}, used: map[string]control.ClockUse{"n1": {Reads: 7, Waits: waits}}}
 		e := evidenceOf(Fault{Kind: ClockSkew}, clock, alive)
-		if e.Outcome != Verified || e.Waits != waits || !strings.Contains(e.Says, "n1 read it 7 times") || strings.Contains(e.Says, "n1 also waits") != waits {
+		if e.Outcome != Verified || e.Waits != waits || !strings.Contains(e.Says, "n1 read it 7 times") || strings.Contains(e.Says, "n1 also sleeps") != waits {
 			t.Errorf("with ClockUse.Waits = %v, the evidence is %+v", waits, e)
 		}
 	}

@@ -102,10 +102,10 @@ func TestACleanStopFollowsTheStopRuleOfTheNode(t *testing.T) {
 		grace, needs, takes time.Duration
 		says                string
 	}{
-		{10 * time.Second, time.Second, time.Second, "n1 got its stop signal SIGINT"},
-		{5 * time.Minute, 4 * time.Minute, 4 * time.Minute, "n1 ended with exit code 130"},
-		{-time.Second, 30 * time.Second, 30 * time.Second, "n1 ended with exit code 130"},
-		{2 * time.Second, time.Hour, 2 * time.Second, "n1 still ran 2s after SIGINT, so it was killed"},
+		{10 * time.Second, time.Second, time.Second, "n1 received its stop signal SIGINT"},
+		{5 * time.Minute, 4 * time.Minute, 4 * time.Minute, "n1 exited with code 130"},
+		{-time.Second, 30 * time.Second, 30 * time.Second, "n1 exited with code 130"},
+		{2 * time.Second, time.Hour, 2 * time.Second, "n1 did not stop cleanly: it was still running 2s after SIGINT, so it was killed"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &ruled{slowToEnd: slowToEnd{now: running}, rule: control.StopRule{Signal: syscall.SIGINT, Grace: c.grace}, needs: c.needs}

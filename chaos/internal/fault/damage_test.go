@@ -117,7 +117,7 @@ func finish(t *testing.T, i *Injection) Evidence {
 }
 
 func TestANodeThatRefusesAFlippedBitGetsItsDataBack(t *testing.T) {
-	for needs, says := range []string{"started with the damage, the lab repaired the bit", "ended with exit code 2, the lab repaired the bit", "put back all its files"} {
+	for needs, says := range []string{"started with the damaged files, the lab repaired the bit", "exited with code 2, the lab repaired the bit", "restored all its files"} {
 		c := &oneDisk{process: running, log: "early\n", needs: needs}
 		i := begin(t, c, "bit-flip n1")
 		e := finish(t, i)
@@ -165,7 +165,7 @@ func TestANodeThatSyncedAndEndedBeforeTheHealCanLoseWritesByARepair(t *testing.T
 }
 
 func TestACallThatDoesNotComeIsNeitherUnprovenNorReached(t *testing.T) {
-	for text, says := range map[string]string{"crash n1 before=fsync nth=3": "stopped before fsync number 3, of 1.wal", "crash n1 after=rename": "did not reach rename number 1"} {
+	for text, says := range map[string]string{"crash n1 before=fsync nth=3": "killed before fsync #3 (1.wal)", "crash n1 after=rename": "did not reach rename #1"} {
 		e := finish(t, begin(t, &oneDisk{process: running}, text))
 		if e.Outcome != Verified || !strings.Contains(e.Says, says) || e.Unreached != strings.Contains(text, "rename") {
 			t.Errorf("%s: the evidence is %+v, want %q", text, e, says)

@@ -87,7 +87,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		says   string
 	}{
 		{"partition that dropped packets", bit, alive, Verified, "214 packets dropped by 2 rules"},
-		{"partition without a rule", cut(nil, nil), alive, Indeterminate, "no rule"},
+		{"partition without a rule", cut(nil, nil), alive, Indeterminate, "no drop rule"},
 		{"partition that dropped nothing", cut(rules(0), nil), alive, Indeterminate, "dropped nothing"},
 		{"partition with a rule that remains after the heal", cut(rules(214), rules(1)), alive, Indeterminate, "2 rules not removed by the heal"},
 		{"partition with a failed injection", bit, with(alive, func(o *Observations) { o.ApplyError = "nft: no" }), Indeterminate, "injection failed: nft: no"},
@@ -97,7 +97,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 
 		{"crash and restart", &crash{}, died, Verified, "pid 100 → 200"},
 		{"crash that did not end the process", &crash{}, with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "had not ended"},
-		{"crash by another signal", &crash{}, with(died, func(o *Observations) { o.During = probes(harness.Probe{State: harness.Exited, Exit: 1}) }), Indeterminate, "ended with exit code 1, not by SIGKILL"},
+		{"crash by another signal", &crash{}, with(died, func(o *Observations) { o.During = probes(harness.Probe{State: harness.Exited, Exit: 1}) }), Indeterminate, "exited with code 1, not from SIGKILL"},
 		{"crash without a restart", &crash{}, with(died, func(o *Observations) { o.After = probes(killed) }), Indeterminate, "was not restarted"},
 		{"crash after which the old process runs", &crash{}, with(died, func(o *Observations) { o.After = probes(running) }), Indeterminate, "n1 was not restarted"},
 		{"crash of a node that was down", &crash{}, with(died, func(o *Observations) { o.Before = probes(killed) }), Skipped, "n1 was not running before the fault (state: exited)"},
@@ -106,15 +106,15 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{"pause of one process", &pause{}, slept, Verified, "n1 was paused and kept pid 100"},
 		{"pause that did not stop the process", &pause{}, with(slept, func(o *Observations) { o.During = probes(running) }), Indeterminate, "was not paused"},
 		{"pause during which the process got a CPU", &pause{stopped: probes(stopped)}, with(slept, func(o *Observations) { o.During = probes(ranOn) }), Indeterminate,
-			"n1 ran while it was paused: its threads got a CPU 7 times"},
+			"n1 ran while it was paused: its threads were scheduled 7 times"},
 		{"pause during which the process got no CPU", &pause{stopped: probes(ranOn)}, with(slept, func(o *Observations) { o.During = probes(ranOn) }), Verified, "paused"},
 		{"pause that the heal did not end", &pause{}, with(slept, func(o *Observations) { o.After = probes(stopped) }), Indeterminate, "not running after the heal (state: paused)"},
-		{"pause after which another process runs", &pause{}, with(slept, func(o *Observations) { o.After = probes(reborn) }), Indeterminate, "another process after"},
+		{"pause after which another process runs", &pause{}, with(slept, func(o *Observations) { o.After = probes(reborn) }), Indeterminate, "a different process after"},
 		{"pause of a node that was down", &pause{}, with(slept, func(o *Observations) { o.Before = probes(killed) }), Skipped, "n1 was not running before the fault (state: exited)"},
 
-		{"partition that made its node end", bit, with(alive, panicked), Verified, "n1 had ended with exit code 2"},
-		{"pause that made its node end", &pause{}, with(slept, panicked), Verified, "n1 had ended with exit code 2"},
-		{"crash that made the next process end", &crash{}, with(died, panicked), Verified, "n1 had ended with exit code 2"},
+		{"partition that made its node end", bit, with(alive, panicked), Verified, "n1 had exited with code 2"},
+		{"pause that made its node end", &pause{}, with(slept, panicked), Verified, "n1 had exited with code 2"},
+		{"crash that made the next process end", &crash{}, with(died, panicked), Verified, "n1 had exited with code 2"},
 		{"nothing observed", &pause{}, Observations{}, Indeterminate, "could not be probed before"},
 	} {
 		t.Run(c.name, func(t *testing.T) { wantEvidence(t, Fault{Kind: Crash}, c.action, c.seen, c.want, c.says) })
@@ -123,10 +123,10 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	ended := func(exit int) Observations {
 		return with(died, func(o *Observations) { o.During = probes(harness.Probe{State: harness.Exited, Exit: exit}) })
 	}
-	wantEvidence(t, term, &crash{}, ended(0), Verified, "ended with exit code 0")
-	wantEvidence(t, term, &crash{}, ended(143), Verified, "ended with exit code 143")
-	wantEvidence(t, term, &crash{}, died, Indeterminate, "ended with exit code 137, not by SIGTERM")
-	wantEvidence(t, inSnapshot, &crash{died: map[string]time.Duration{"n1": time.Millisecond}}, died, Verified, "ended 1ms after a request for a snapshot")
+	wantEvidence(t, term, &crash{}, ended(0), Verified, "exited with code 0")
+	wantEvidence(t, term, &crash{}, ended(143), Verified, "exited with code 143")
+	wantEvidence(t, term, &crash{}, died, Indeterminate, "exited with code 137, not from SIGTERM")
+	wantEvidence(t, inSnapshot, &crash{died: map[string]time.Duration{"n1": time.Millisecond}}, died, Verified, "exited 1ms into a snapshot")
 	wantEvidence(t, inSnapshot, &crash{}, died, Indeterminate, "n1 had completed every requested snapshot")
 
 	one := func(p harness.Probe) *rolling { return &rolling{ended: map[string]harness.Probe{"n1": p}} }
@@ -142,8 +142,8 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	}
 	here := map[string][]string{"node2": {"n1"}}
 	wantEvidence(t, Fault{Kind: DrainMachine}, moved(DrainMachine, here), died, Verified, "n1 lost its machine node2, pid 100 → 200")
-	wantEvidence(t, Fault{Kind: DrainMachine}, moved(DrainMachine, here), with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "n1 still ran on node2")
-	wantEvidence(t, Fault{Kind: DrainMachine}, moved(DrainMachine, nil), died, Indeterminate, "the machines of the targets are not known")
+	wantEvidence(t, Fault{Kind: DrainMachine}, moved(DrainMachine, here), with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "n1 was still running on node2")
+	wantEvidence(t, Fault{Kind: DrainMachine}, moved(DrainMachine, nil), died, Indeterminate, "the targets' machines are unknown")
 	wantEvidence(t, Fault{Kind: PowerOff}, moved(PowerOff, here), died, Verified, "n1 lost its machine node2")
 	wantEvidence(t, Fault{Kind: PowerOff}, moved(PowerOff, here), alive, Indeterminate, "n1 was not restarted")
 
@@ -159,7 +159,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{Loss, asked(func(p *control.Passed) { p.Lost = 20 }), Indeterminate, "only 20 of 1,000 packets were lost, not 20%"},
 		{Loss, control.Passed{}, Indeterminate, "no packets were sent"},
 		{Delay, asked(func(p *control.Passed) { p.Held = 51 * time.Second }), Verified, "delayed by 51ms on average"},
-		{Delay, asked(func(p *control.Passed) { p.Held, p.Overflowed = 51*time.Second, 7 }), Verified, "51ms on average, 7 more lost because the queue of the lab was full"},
+		{Delay, asked(func(p *control.Passed) { p.Held, p.Overflowed = 51*time.Second, 7 }), Verified, "51ms on average, 7 more lost because the lab's queue was full"},
 		{Delay, asked(func(p *control.Passed) { p.Held = 20 * time.Second }), Indeterminate, "delayed by 20ms, not by 50ms"},
 		{Bandwidth, asked(func(p *control.Passed) { p.Held = 2 * time.Second }), Verified, "delayed by 2ms"},
 		{Bandwidth, some, Indeterminate, "delayed by 0s, not by 1ms"},
@@ -169,16 +169,16 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{Duplicate, asked(func(p *control.Passed) { p.Duplicated = 10 }), Indeterminate, "only 10 of 1,000"},
 		{Reset, asked(func(p *control.Passed) { p.Reset = 4 }), Verified, "1,000 packets on 2 links: 4 connections reset"},
 		{Reset, some, Indeterminate, "no connection was reset"},
-		{Truncate, asked(func(p *control.Passed) { p.Ended = 1 }), Verified, "1 connection ended after 4KiB"},
-		{Truncate, some, Indeterminate, "no connection carried 4KiB in one direction, so none ended"},
+		{Truncate, asked(func(p *control.Passed) { p.Ended = 1 }), Verified, "1 connection closed after 4KiB"},
+		{Truncate, some, Indeterminate, "no connection carried 4KiB in one direction, so none was closed"},
 	} {
 		f, a := shaped(c.kind, c.seen, nil)
 		wantEvidence(t, f, a, alive, c.want, c.says)
 	}
 	f, a := shaped(Loss, asked(func(p *control.Passed) { p.Lost = 190 }), map[control.Link]control.Passed{{From: "n1", To: "n2"}: some})
-	wantEvidence(t, f, a, alive, Indeterminate, "1 link still disturbed after the heal")
+	wantEvidence(t, f, a, alive, Indeterminate, "1 link still affected after the heal")
 	delete(a.(*link).passed, control.Link{From: "n2", To: "n1"})
-	wantEvidence(t, f, a, alive, Indeterminate, "no rule that disturbs packets was found for n2 → n1")
+	wantEvidence(t, f, a, alive, Indeterminate, "no traffic shaping rule was found for n2 → n1")
 
 	named := func(text string, p control.Passed) (Fault, Action) {
 		f := parse(t, text)
@@ -191,12 +191,12 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		want  Outcome
 		says  string
 	}{
-		{"dns n1", control.Passed{Packets: 3, Lost: 3}, Verified, "3 answers of name servers lost"},
-		{"dns n1 name=db*", control.Passed{}, Indeterminate, "they looked up no name that matches db*"},
-		{"dns n1 answer=late", control.Passed{Packets: 1, Released: 1, Held: 2 * time.Second}, Verified, "1 answer of name servers delayed by 2s"},
-		{"dns n1 answer=late", control.Passed{Packets: 2}, Verified, "2 answers of name servers held until the heal"},
+		{"dns n1", control.Passed{Packets: 3, Lost: 3}, Verified, "3 DNS answers lost"},
+		{"dns n1 name=db*", control.Passed{}, Indeterminate, "the targets looked up no name that matches db*"},
+		{"dns n1 answer=late", control.Passed{Packets: 1, Released: 1, Held: 2 * time.Second}, Verified, "1 DNS answer delayed by 2s"},
+		{"dns n1 answer=late", control.Passed{Packets: 2}, Verified, "2 DNS answers held until the heal"},
 		{"dns n1 answer=late", control.Passed{Packets: 1, Released: 1, Held: time.Second}, Indeterminate, "delayed by 1s, not by 2s"},
-		{"dns n1 answer=wrong", control.Passed{Packets: 2, Changed: 1}, Verified, "1 of 2 answers of name servers changed"},
+		{"dns n1 answer=wrong", control.Passed{Packets: 2, Changed: 1}, Verified, "1 of 2 DNS answers changed"},
 		{"dns n1 answer=nxdomain", control.Passed{Packets: 2}, Indeterminate, "no answer was changed"},
 	} {
 		f, a := named(c.fault, c.seen)
@@ -206,17 +206,17 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	clients := func(asked uint64) *clientCut {
 		return &clientCut{partition{dropped: map[control.Link]uint64{{From: control.ClientSide, To: "n1"}: asked, {From: "n1", To: control.ClientSide}: 0}}}
 	}
-	wantEvidence(t, Fault{Kind: ClientCut}, clients(7), alive, Verified, "7 chunks of data to or from clients")
+	wantEvidence(t, Fault{Kind: ClientCut}, clients(7), alive, Verified, "7 chunks of client traffic")
 	wantEvidence(t, Fault{Kind: ClientCut}, clients(0), alive, Indeterminate, "no client sent a request to n1")
-	wantEvidence(t, Fault{Kind: ClientCut}, &clientCut{}, alive, Indeterminate, "not cut off from n1")
+	wantEvidence(t, Fault{Kind: ClientCut}, &clientCut{}, alive, Indeterminate, "n1 was not isolated")
 	left := clients(7)
 	left.left = left.dropped
-	wantEvidence(t, Fault{Kind: ClientCut}, left, alive, Indeterminate, "still cut off")
+	wantEvidence(t, Fault{Kind: ClientCut}, left, alive, Indeterminate, "still isolated")
 }
 
 func TestTheEvidenceSaysThatAHiddenLeaderWasNotTheTarget(t *testing.T) {
 	died := Observations{Before: probes(running), During: probes(killed), After: probes(reborn)}
-	wantEvidence(t, Fault{Kind: Crash, Target: Leader}, &crash{}, died, Verified, "the leader is not known, so faults with the target leader hit all nodes in turn")
+	wantEvidence(t, Fault{Kind: Crash, Target: Leader}, &crash{}, died, Verified, "the leader is unknown, so faults with the target leader hit all nodes in turn")
 }
 
 func wantEvidence(t *testing.T, fault Fault, a Action, seen Observations, want Outcome, says string) {

@@ -60,9 +60,9 @@ func TestALinkFaultThatIsImpossibleIsRefusedBeforeTheStart(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"reorder db1 from=clients": "clients connect through a proxy", "delay db1 from=clients port=80": "to one port", "loss db1 port=70000": "must be from 0 to 65535",
+		"reorder db1 from=clients": "clients connect through the lab's proxy", "delay db1 from=clients port=80": "to a single port", "loss db1 port=70000": "must be from 0 to 65535",
 		"delay db1 from=half": "from=half is none of", "dns db1 delay=3s": "delay=3s has no effect without answer=late",
-		"delay db1 jitter=1ms spread=random": "goes neither with jitter",
+		"delay db1 jitter=1ms spread=random": "cannot be combined with jitter",
 		"dns db1 answer=wrong address=db2":   "neither an IP address nor the word other", "dns db1 name=[": "not a list of names",
 	} {
 		if _, err := ParseFault(text); err == nil || !strings.Contains(err.Error(), want) {

@@ -39,8 +39,8 @@ func TestAPartitionNeedsARuleForEachLinkAndDroppedPackets(t *testing.T) {
 		"dropped packets from one of four nodes":   {isolated("n2"), Verified, "7 packets dropped by 8 rules"},
 		"no dropped packets":                       {isolated(), Indeterminate, "the rules between n1 and n2 n3 n4 n5 dropped nothing"},
 		"a link without a rule": {without(isolated("n2", "n3", "n4", "n5"), control.Link{From: "n1", To: "n4"}), Indeterminate,
-			"no rule that drops packets was found for n1 → n4"},
-		"a partition without links": {&partition{}, Indeterminate, "the links to cut are not known"},
+			"no drop rule was found for n1 → n4"},
+		"a partition without links": {&partition{}, Indeterminate, "the links to block are unknown"},
 	} {
 		e := evidenceOf(Fault{Kind: Partition}, c.seen, Observations{Before: probes(running), During: probes(running), After: probes(running)})
 		if e.Outcome != c.want || !strings.Contains(e.Says, c.says) {

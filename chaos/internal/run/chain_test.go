@@ -49,7 +49,7 @@ func (p pretending) Cut(ctx context.Context, _ []control.Link) (control.Cut, err
 }
 
 func TestAChainWhoseFaultDidNotHappenIsUnknown(t *testing.T) {
-	for step, lacks := range map[string]string{"pause:b": "was not paused", "power:b": "0 power cuts", "cut:b": "no rule"} {
+	for step, lacks := range map[string]string{"pause:b": "was not paused", "power:b": "0 power cuts", "cut:b": "no drop rule"} {
 		t.Run(step, func(t *testing.T) {
 			r := judgedWith(t, chainTest(t, step+",serve:all"), func(x *chaos.Test, c cluster) { x.Cluster = pretending{c} })
 			if r.Verdict != verdict.Unknown || !strings.Contains(r.Reason, lacks) {

@@ -30,7 +30,7 @@ func TestATransferNeedsAnotherLeader(t *testing.T) {
 			x := virtualTest(t, raftd(t), "seed 1\nat 100ms transfer leader for 500ms\nend 1s")
 			x.System = c.change(x.System.(*raftkv.System))
 			result := judged(t, x)
-			if result.Verdict != c.want || c.want == chaos.Unknown && !strings.Contains(result.Reason, "n1 still leads") {
+			if result.Verdict != c.want || c.want == chaos.Unknown && !strings.Contains(result.Reason, "n1 is still the leader") {
 				t.Errorf("the verdict is %s (%s), want %s", result.Verdict, result.Reason, c.want)
 			}
 		})

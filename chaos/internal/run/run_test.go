@@ -197,7 +197,7 @@ func TestATimeoutOfTheContainerEngineIsReportedAsEnvironment(t *testing.T) {
 	x := virtualTest(t, raftd(t), "seed 1\nat 100ms crash n4 for 1s\nend 1500ms")
 	x.Bounds.Converge = time.Second
 	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = timingOut{c} })
-	const want = "While the lab was healing fault #1 (crash n4) on n4, the container engine did not answer in time; the machine may be overloaded."
+	const want = "While the lab was healing fault #1 (kill n4) on n4, the Docker daemon did not respond in time; the machine may be overloaded."
 	if result.Verdict != chaos.Environment || result.Reason != want {
 		t.Errorf("want ENVIRONMENT because of the timeout, got %s: %s", result.Verdict, result.Reason)
 	}

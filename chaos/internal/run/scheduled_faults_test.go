@@ -41,7 +41,7 @@ func TestAFaultWaitsWhileOtherFaultsLeaveItNoTarget(t *testing.T) {
 		"two of five nodes are down":                             {"crash n2,n3", "pause minority", "n1", five, "selects no node"},
 		"one of five nodes is down":                              {"crash n2", "pause minority", "n1", five, ""},
 		"no node leads":                                          {"crash n1", "pause follower", "", five, "there is no leader"},
-		"a membership change without a majority":                 {"partition n2,n3", "wipe follower", "n1", five, "no majority could commit"},
+		"a membership change without a majority":                 {"partition n2,n3", "wipe follower", "n1", five, "no quorum to commit"},
 		"a membership change with a majority":                    {"partition n2", "wipe follower", "n1", five, ""},
 		"a membership change that only adds nodes":               {"partition n2,n3", "add all", "n1", five, ""},
 		"the leader is a node that the first fault added":        {"add all", "crash leader", "n6", six, "at n6"},

@@ -36,7 +36,7 @@ end 4s`))
 	if result.Verdict != chaos.Pass {
 		t.Fatalf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
-	for i, want := range []string{"5 nodes restarted, 5 of them with another build than before; they run the new build ", "1 node restarted, 1 of them with another build than before; they run the old build "} {
+	for i, want := range []string{"5 nodes restarted, 5 of them with a different build; now running the new build ", "1 node restarted, 1 of them with a different build; now running the old build "} {
 		if says := result.Faults[i].Evidence.Says; !strings.HasPrefix(says, want) {
 			t.Errorf("the evidence is %q, want a text that begins with %q", says, want)
 		}

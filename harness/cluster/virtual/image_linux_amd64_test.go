@@ -77,7 +77,7 @@ func TestAJobThatFailsEndsTheStartWithItsLog(t *testing.T) {
 	db := script("db", "a", "true")
 	db.AfterSuccess = []string{"job"}
 	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db, script("job", "b", "echo no table; exit 3")}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "job has ended with code 3: no table") {
+	if err == nil || !strings.Contains(err.Error(), "job exited with code 3: no table") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -151,7 +151,7 @@ func TestAnFsyncReachesAFileThatHasLostItsFirstName(t *testing.T) {
 func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
 	expectLog(t, onDisk(": > /dev/shm/a; sync /mnt /dev/shm/a /etc/passwd; sleep 99"), func(_ context.Context, c harness.Cluster) error {
 		limits := c.(control.Lenient).Limits()
-		if len(limits) != 1 || !strings.Contains(limits[0], "outside of the volumes, such as in /etc") {
+		if len(limits) != 1 || !strings.Contains(limits[0], "outside the volumes, such as in /etc") {
 			t.Errorf("the limits are %q", limits)
 		}
 		return nil
@@ -162,7 +162,7 @@ func TestAnAbortAfterARefusedCallIsNotTheFaultOfTheService(t *testing.T) {
 	db := script("db", "data", "sleep 1; chroot /etc true; kill -ABRT $$")
 	db.Container.Init = true
 	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "after it had asked for a chroot to another directory") {
+	if err == nil || !strings.Contains(err.Error(), "after asking for a chroot to another directory") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -170,7 +170,7 @@ func TestAnAbortAfterARefusedCallIsNotTheFaultOfTheService(t *testing.T) {
 func TestAnEndAfterAnIgnoredCallIsNotTheFaultOfTheService(t *testing.T) {
 	db := script("db", "data", "sleep 1; sleep 9 & kill -STOP $!; exit 1")
 	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "after it had asked for the report of a stopped process") {
+	if err == nil || !strings.Contains(err.Error(), "after asking for the report of a stopped process") {
 		t.Errorf("seed 1: got %v", err)
 	}
 }

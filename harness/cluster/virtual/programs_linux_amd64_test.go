@@ -116,7 +116,7 @@ func TestANodeThatEndsForLackOfASystemCallIsNotToBlame(t *testing.T) {
 			err = errors.Join(c.(control.Exact).Broken(), c.Close(ctx))
 		}
 	})
-	if !regexp.MustCompile(`(?s)it ended after it had asked for a child process.*function not implemented`).MatchString(fmt.Sprint(err)) {
+	if !regexp.MustCompile(`(?s)it exited after asking for a child process.*function not implemented`).MatchString(fmt.Sprint(err)) {
 		t.Errorf("want the refused call and the error of the node, got %v", err)
 	}
 }

@@ -109,7 +109,7 @@ func TestAPassNamesWhatVirtualTimeCouldNotDo(t *testing.T) {
 		fault, want string
 	}{
 		{withData, "crash n1", "never interrupts a write"},
-		{inMemory, "pause n1", "timers continue"},
+		{inMemory, "pause n1", "timers keep running"},
 		{withData, "crash n1 signal=TERM", ""},
 		{inMemory, "crash n1", ""},
 	} {

@@ -133,7 +133,7 @@ func (c *programs) sortServices() {
 		case err == nil:
 			c.services = append(c.services, name)
 		default:
-			c.bystanders[name] = control.Bystander{Why: "it was not running when the test began", Ran: true}
+			c.bystanders[name] = control.Bystander{Why: "it did not run when the test began", Ran: true}
 		}
 	}
 }

@@ -10,10 +10,10 @@ func TestAWrongPlanIsRefusedWithItsCause(t *testing.T) {
 	for text, cause := range map[string]string{
 		"write,":                                 `the item ""`,
 		"write+restrat":                          "restart",
-		"pile+write":                             `"pile" is not possible at this place`,
-		"write+kill+pause":                       "kill and pause exclude each other",
-		"write+self+pile":                        "self and pile exclude each other",
-		"vote,write":                             "the node that leads already",
+		"pile+write":                             `"pile" is not allowed here`,
+		"write+kill+pause":                       "kill and pause are mutually exclusive",
+		"write+self+pile":                        "self and pile are mutually exclusive",
+		"vote,write":                             "for the current leader",
 		strings.Repeat("write,", 1000) + "write": "the limit is 1000",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), cause) {

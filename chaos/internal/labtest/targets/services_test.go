@@ -40,7 +40,7 @@ func TestTheServicesOfAnApplicationAreTreatedAsDockerTreatsThem(t *testing.T) {
 	})
 	t.Run("one that outlives its grace period is killed", func(t *testing.T) {
 		e := result.Faults[0].Evidence
-		if e.Outcome != fault.Verified || !strings.Contains(e.Says, "deaf still ran 1s after SIGTERM") {
+		if e.Outcome != fault.Verified || !strings.Contains(e.Says, "deaf did not stop cleanly: it was still running 1s after SIGTERM") {
 			t.Errorf("the evidence is %+v", e)
 		}
 	})

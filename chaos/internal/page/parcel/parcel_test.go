@@ -138,7 +138,7 @@ func TestTheScriptSaysWhenItChangesTheFolder(t *testing.T) {
 	_, clone := sent(t)
 	stayed := shell(t, clone, "RAFTLAB=true sh finding/repeat.sh")
 	moved := shell(t, clone, "cd finding; RAFTLAB=true sh repeat.sh")
-	if strings.Contains(stayed, "changed to") || !strings.Contains(moved, "changed to the folder "+resolved(clone)+";") {
+	if strings.Contains(stayed, "changed to") || !strings.Contains(moved, "changed to directory "+resolved(clone)+";") {
 		t.Errorf("got %q in the root, and %q in another folder", stayed, moved)
 	}
 }

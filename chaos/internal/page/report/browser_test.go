@@ -149,7 +149,7 @@ func TestTheReportIsCompleteWithoutJavaScript(t *testing.T) {
 	}
 	// Load the report again with a policy that forbids scripts.
 	still := strings.Replace(string(page), "<head>", `<head><meta http-equiv="Content-Security-Policy" content="script-src 'none'">`, 1)
-	still = strings.Replace(still, "<details><summary>More facts", "<details open><summary>More facts", 1) // as a click does, without a script
+	still = strings.Replace(still, "<details><summary>More details", "<details open><summary>More details", 1) // as a click does, without a script
 	path := filepath.Join(dir, "still.html")
 	if err := os.WriteFile(path, []byte(still), 0o644); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func TestThePageShowsTheFaultsOfAChainAndNotItsPlan(t *testing.T) {
 			Chain: &chain.Record{}, Parts: slices.Repeat([]fault.Record{kill}, count),
 		}}
 
-		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not answer (kill)")
+		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not respond (kill)")
 		chart := string(r.Timeline())
 		if strings.Contains(chart, "chain") || strings.Count(chart, `class="fault"`) != count {
 			t.Errorf("the chart must have %d bars, and not name the chain", count)

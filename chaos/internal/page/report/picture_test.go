@@ -44,11 +44,11 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 func TestAnyHistoryIsDrawnAndItsTextStaysText(t *testing.T) {
 	const evil = `</text><script>alert(1)</script>`
 	for name, c := range map[string]struct{ history, headline, want string }{
-		"a violation": {`{:process 0 :type :invoke :f :write :value "V" :time 1000000} {:process 0 :type :ok :f :write :value "V" :time 2000000} {:process 0 :type :invoke :f :read :time 3000000} {:process 0 :type :ok :f :read :time 4000000}`, "The test is inconclusive, so the verdict is unknown.", "nearest to the violation"},
+		"a violation": {`{:process 0 :type :invoke :f :write :value "V" :time 1000000} {:process 0 :type :ok :f :write :value "V" :time 2000000} {:process 0 :type :invoke :f :read :time 3000000} {:process 0 :type :ok :f :read :time 4000000}`, "The test is inconclusive, so the verdict is unknown.", "closest to the violation"},
 		"a stale read": {`{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1} {:process 0 :type :invoke :f :write :value 2} {:process 0 :type :ok :f :write :value 2}
-			{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 2}`, "A stale read returned an old value.", "nearest to the violation"},
-		"no violation": {`{:process 0 :type :invoke :f :write :value "V"} {:process 0 :type :ok :f :write :value "V"} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value "V"}`, "The history is correct as the model registers.", "The first 2 operations"},
-		"a counter":    {`{:process 0 :type :invoke :f :add :value 2} {:process 0 :type :ok :f :add :value 2} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 1}`, "The history is not correct as the model counter.", "the acknowledged additions give at least 2"},
+			{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 2}`, "A stale read returned an old value.", "closest to the violation"},
+		"no violation": {`{:process 0 :type :invoke :f :write :value "V"} {:process 0 :type :ok :f :write :value "V"} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value "V"}`, "The history satisfies the model registers.", "The first 2 operations"},
+		"a counter":    {`{:process 0 :type :invoke :f :add :value 2} {:process 0 :type :ok :f :add :value 2} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 1}`, "The history violates the model counter.", "the acknowledged additions give at least 2"},
 	} {
 		path := filepath.Join(t.TempDir(), "history.edn")
 		if err := os.WriteFile(path, []byte(strings.ReplaceAll(c.history, "V", evil)), 0o600); err != nil {

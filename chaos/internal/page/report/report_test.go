@@ -44,7 +44,7 @@ func TestTheReportNamesThePlantedBugAndTheChecksThatDidNotApply(t *testing.T) {
 	r := passing(t)
 	r.Options["mutant"] = "local-read"
 	r.Checks = append(r.Checks, verdict.Check{Name: "log order", Verdict: verdict.Nothing, Reason: "the system reports no log positions"})
-	contains(t, rendered(t, r), "planted bug: local-read", "<dt>not checked</dt><dd>1 check did not apply to this run, which is no finding: “log order”.", "the system reports no log positions")
+	contains(t, rendered(t, r), "planted bug: local-read", "<dt>skipped</dt><dd>1 check did not apply to this run: “log order”.", "the system reports no log positions")
 }
 
 func TestThePageShowsOperationsOfAnyWorkload(t *testing.T) {
@@ -106,7 +106,7 @@ func TestAPassNeedsTheHistoryThatWasJudged(t *testing.T) {
 func TestTheReportContainsAllItsSections(t *testing.T) {
 	page := rendered(t, violating(t))
 	contains(t, page, "✕ FAIL", "<span>raftlab</span> <span>run</span> <span>made</span> <span>--seed</span> <span>7</span>", `id="keys"`, `id="key-kx"`, `id="timeline"`, `id="checks"`, `id="faults"`, `id="availability"`, `id="options"`, `id="operations"`, `id="files"`,
-		"#1 partition leader → n1", "214 packets dropped by 8 rules", "leader, term 2", "leader, term 3", "no leader for 1.00 s", "no answer", "at 2s partition leader for 4s", "The first 200 of 304 operations")
+		"#1 partition leader → n1", "214 packets dropped by 8 rules", "leader, term 2", "leader, term 3", "no leader for 1.00 s", "no response", "at 2s partition leader for 4s", "The first 200 of 304 operations")
 	if strings.Contains(rendered(t, passing(t)), `id="keys"`) {
 		t.Error("the report of a PASS has drawings of keys, want none")
 	}

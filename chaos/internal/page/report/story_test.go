@@ -118,7 +118,7 @@ func TestTheFirstScreenSaysWhetherWritesWereLostAndQuotesErrors(t *testing.T) {
 	for want, ops := range map[string][]linearizability.Operation{
 		"<dt>lost writes</dt><dd>Yes.":                {put("v1"), put("v2"), read("v1", harness.FinalReads)},
 		"<dt>lost writes</dt><dd>None found":          {put("v1"), put("v2"), read("v1", ""), read("v2", harness.FinalReads)},
-		"<dt>lost writes</dt><dd>Not known":           {put("v1"), put("v2"), read("v1", "")},
+		"<dt>lost writes</dt><dd>Inconclusive":           {put("v1"), put("v2"), read("v1", "")},
 		"with the error &#34;disk is full&#34;.</dd>": {put("v1"), refused, read("v2", "")},
 	} {
 		m := newMaker()
@@ -190,7 +190,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 			r.Verdict, r.Reason = verdict.Unknown, `"every fault proven" is unknown: fault #1 indeterminate`
 			r.Checks[1] = verdict.Check{Name: "every fault proven", Verdict: verdict.Unknown, Reason: "fault #1 indeterminate"}
 		}, "The test is inconclusive, so the verdict is unknown. \"every fault proven\" is unknown: fault #1 indeterminate."},
-		"environment": {func(r *Run) { r.Verdict, r.Reason = verdict.Environment, "run: n1 ended with code 7" }, "The run could not be judged. Run: n1 ended with code 7."},
+		"environment": {func(r *Run) { r.Verdict, r.Reason = verdict.Environment, "run: n1 ended with code 7" }, "The lab could not run the test. Run: n1 ended with code 7."},
 		"a broken invariant": {func(r *Run) {
 			r.Verdict = verdict.Fail
 			r.Checks[1] = verdict.Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: verdict.Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}

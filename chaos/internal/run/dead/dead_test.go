@@ -38,7 +38,7 @@ func (threeNodes) Log(_ context.Context, _ string, w io.Writer) error {
 func TestAnErrorBeginsWithTheDeadNodesAndBlamesNoOption(t *testing.T) {
 	t.Parallel()
 	err := Before(t.Context(), threeNodes{panicked: []string{"n1", "n3"}}, fmt.Errorf("%w: no members", control.ErrOption))
-	if !strings.HasPrefix(err.Error(), "n1, n3 ended with code 2: panic: cannot join") || errors.Is(err, control.ErrOption) {
+	if !strings.HasPrefix(err.Error(), "n1, n3 exited with code 2: panic: cannot join") || errors.Is(err, control.ErrOption) {
 		t.Errorf("got %v", err)
 	}
 }

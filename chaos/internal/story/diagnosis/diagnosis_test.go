@@ -173,7 +173,7 @@ func TestAStoryLeadsFromTheOldLeaderToTheWrongRead(t *testing.T) {
 		"2.505 s  n2 (leader, term 2) acknowledges put k = b",
 		"2.605 s  n1 (leader, term 1) answers get k with a: wrong",
 	}
-	if !slices.Equal(d.StoryLines(), want) || d.Title != "A deposed leader answered a read with stale data" {
+	if !slices.Equal(d.StoryLines(), want) || d.Title != "A deposed leader served a stale read" {
 		t.Errorf("got %s:\n%s", d.Title, strings.Join(d.StoryLines(), "\n"))
 	}
 }
@@ -185,7 +185,7 @@ func TestALongStoryKeepsItsProofsAndSaysWhatItLeavesOut(t *testing.T) {
 	}
 
 	lines := explained(t, run).StoryLines()
-	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "further events, among them kill at n3"} {
+	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "more events, including kill at n3"} {
 		if len(lines) != storyLinesMax+1 || !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %d lines with %q, got %q", storyLinesMax+1, want, lines)
 		}
@@ -278,7 +278,7 @@ func TestNoCauseIsNamedWithoutCluesOrWithoutRaft(t *testing.T) {
 }
 
 func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
-	for samples, want := range map[int]string{20: "n3 does not restart: bad log", 40: "n3 ended by itself: bad log"} {
+	for samples, want := range map[int]string{20: "n3 fails to restart: bad log", 40: "n3 exited unexpectedly: bad log"} {
 		run := failover()
 		run.Samples["n3"] = run.Samples["n3"][:samples]
 		run.Timeline = record.TimelineOf(injected(fault.Crash, "n3", 2050, 2500))
@@ -297,7 +297,7 @@ func TestATitleBlamesNoRestartForACrashDuringTheStop(t *testing.T) {
 	run.Samples["n3"] = run.Samples["n3"][:20]
 	run.Timeline = record.TimelineOf(stop)
 
-	for at, want := range map[time.Duration]string{2060 * ms: "n3 ended by itself: bad log", 2510 * ms: "n3 does not restart: bad log"} {
+	for at, want := range map[time.Duration]string{2060 * ms: "n3 exited unexpectedly: bad log", 2510 * ms: "n3 fails to restart: bad log"} {
 		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log", At: at}})
 		if d.Title != want {
 			t.Errorf("an exit at %v: got %q, want %q", at, d.Title, want)

@@ -73,7 +73,7 @@ func TestTwoLeadersAreExplainedByTheVotes(t *testing.T) {
 	}{
 		{votesTwice, secondVote, "n1 votes for n2 in term 2\n2.000 s  n2 is the leader in term 2\n2.101 s  n1 receives from n2: term=2"},
 		{votesTwice.with(injected(fault.Crash, "n1", 2200, 2300)), volatileVote, "n1 votes again in term 2, for n3: wrong"},
-		{lateVote, oldVote, "n3, a candidate in term 2, receives n1's vote of term 1"},
+		{lateVote, oldVote, "n3, a candidate in term 2, receives n1's vote from term 1"},
 	} {
 		d := explained(t, c.run)
 		requireTold(t, d, c.line)
@@ -90,7 +90,7 @@ func TestAPreVoteIsNoSecondVote(t *testing.T) {
 func TestWithoutDecodedVotesAStorySaysSo(t *testing.T) {
 	run := splitBrain()
 	run.Traffic = traffic.Record{}
-	requireTold(t, explained(t, run), "cannot tell who elected them")
+	requireTold(t, explained(t, run), "unknown who elected them")
 }
 
 func TestEntriesThatAVoterNoLongerHasPointToItsRestartOrToALateRequest(t *testing.T) {
@@ -116,7 +116,7 @@ func TestAStuckFollowerShowsItsLastRefusalAndNoLaterHeartbeat(t *testing.T) {
 	run.Traffic.Messages[1].Fields[0].Value = "false"
 	run = withRequest(run, 4400, "n2", "n3", "term=2 prevLogIndex=0")
 
-	requireTold(t, Explain(run, stuckFollower()), "last refused: term=2 prevLogIndex=264", "its reply: success=false")
+	requireTold(t, Explain(run, stuckFollower()), "last rejected: term=2 prevLogIndex=264", "its reply: success=false")
 }
 
 func TestARoutineSnapshotIsNotTold(t *testing.T) {
@@ -217,5 +217,5 @@ func TestAFailedOperationIsNotToldAsUnknown(t *testing.T) {
 	v := Violation{At: 605 * ms}
 	v.Operations = []int64{3, 2}
 
-	requireTold(t, Explain(failover(failed, get("n1", "b", 600)), v), "gets put k = b, which fails")
+	requireTold(t, Explain(failover(failed, get("n1", "b", 600)), v), "receives put k = b, which fails")
 }

@@ -53,7 +53,7 @@ func TestNoLossIsClaimedThatAStaleReadOrARefusalExplains(t *testing.T) {
 
 func TestARefusedWriteThatTakesEffectHasItsOwnTitleAndCause(t *testing.T) {
 	d := explained(t, failover(failing(until(4050, put("n1", "b", 900))), refused("a", put("n2", "c", 4500)), final("b")))
-	if d.Title != "A refused write took effect" || firstCause(d) != refusalAfterAppend.name {
+	if d.Title != "A rejected write took effect" || firstCause(d) != refusalAfterAppend.name {
 		t.Errorf("got %q with %v", d.Title, d.Causes)
 	}
 }

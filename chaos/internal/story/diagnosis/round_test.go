@@ -48,7 +48,7 @@ func TestALongStoryTellsAnOldFailedFsyncOnlyIfItsNodeLosesPower(t *testing.T) {
 		cut := roundAt(time.Minute, slices.Repeat([]chain.Word{chain.Power}, faultsToldMax)...)
 
 		story := strings.Join(Explain(Run{Timeline: record.TimelineOf(failed, cut)}, Violation{At: cut.To}).StoryLines(), "\n")
-		if strings.Contains(story, "each fsync fails") != want {
+		if strings.Contains(story, "every fsync fails") != want {
 			t.Errorf("after a failed fsync at %s, the story is:\n%s", node, story)
 		}
 	}

@@ -127,7 +127,7 @@ func TestTheStoryOfAStallHasEachStatusAndTheMostRepeatedLine(t *testing.T) {
 
 func TestWithoutAStatusTheTitleOfAStallClaimsNoLeader(t *testing.T) {
 	title := stalledRun{Stall: liveness.Stall{Symptom: liveness.NoCommit}}.explain().Title
-	if title != "A connected majority acknowledged no write" {
+	if title != "A connected majority acknowledged no writes" {
 		t.Errorf("got %q", title)
 	}
 }

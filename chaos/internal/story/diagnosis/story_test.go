@@ -43,21 +43,21 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
 	run := failover(put("n2", "b", 4500), final("a"))
 	run = run.with(injected(fault.PowerCut, "n3", 300, 400))
-	requireTold(t, explained(t, run), "0.300 s  a power cut at n3", "0.400 s  the lab restarts n3")
+	requireTold(t, explained(t, run), "0.300 s  the lab cuts power to n3", "0.400 s  the lab restarts n3")
 }
 
 func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
 	run := Run{Timeline: record.TimelineOf(chainOf(reign("n1", 1, 100, chain.Power)))}
-	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut at n3")
+	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "the lab cuts power to n3")
 }
 
 func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
 	run := Run{Timeline: record.TimelineOf(injected(fault.PowerCut, "n3", 4000, 4500))}
 	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
-	requireTold(t, Explain(run, exit), "a power cut at n3", "the lab restarts n3")
+	requireTold(t, Explain(run, exit), "the lab cuts power to n3", "the lab restarts n3")
 
 	run.Logs = map[string][]records.LogLine{"n3": {{At: 4510 * ms, Text: "EOF"}}}
-	requireTold(t, Explain(run, exit), "n3 does not restart: EOF", "a power cut at n3", "4.510 s  n3 ends by itself")
+	requireTold(t, Explain(run, exit), "n3 fails to restart: EOF", "the lab cuts power to n3", "4.510 s  n3 exits unexpectedly")
 }
 
 func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
@@ -77,7 +77,7 @@ func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
 		message + " pid=4711 ts=1798884000.1",
 		`{"ts":1798884000.1,"pid":4711,"msg":"3 entries are missing","error":"EOF"}`,
 	} {
-		if got := title(line); got != "n1 ended by itself: "+message {
+		if got := title(line); got != "n1 exited unexpectedly: "+message {
 			t.Errorf("got %q from %q", got, line)
 		}
 	}

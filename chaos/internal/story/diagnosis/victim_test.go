@@ -65,7 +65,7 @@ func TestAStorySaysWhatADiskFaultDidAndWhetherTheNodeWentOn(t *testing.T) {
 	run = run.with(failed)
 
 	run.Exits = []exits.Judged{}
-	requireTold(t, Explain(run, stuckFollower()), "an fsync of log failed; the process goes on")
+	requireTold(t, Explain(run, stuckFollower()), "an fsync of log failed; the process keeps running")
 
 	run.Exits = []exits.Judged{{Exit: exits.Exit{Node: "n3", At: 4350 * ms, Code: 1, Line: "cannot sync"}, Verdict: exits.Excused}}
 	d := Explain(run, stuckFollower())
@@ -93,7 +93,7 @@ func TestAStoryNamesTheVotersIfTheyHaveChanged(t *testing.T) {
 	requireUntold(t, Explain(run, stuckFollower()), "voters")
 
 	run.Roster = roster.Record{{Node: "n1", Standing: roster.Learner, At: 500 * ms}}
-	requireTold(t, Explain(run, stuckFollower()), "the voters are now n2, n3; without a vote: n1")
+	requireTold(t, Explain(run, stuckFollower()), "the voters are now n2, n3; non-voters: n1")
 }
 
 func TestTheStoryOfALostWriteHasItsIndexAndWhoCommittedIt(t *testing.T) {
@@ -101,7 +101,7 @@ func TestTheStoryOfALostWriteHasItsIndexAndWhoCommittedIt(t *testing.T) {
 	lost.Index = 22
 	run := failover(lost, final("a"))
 	changing(run, "n2", 4600, func(s *harness.Status) { s.Commit = 22 })
-	requireTold(t, explained(t, run), "this write has index 22, which n2 (leader, term 2) is the first to show as committed")
+	requireTold(t, explained(t, run), "this write has index 22, which n2 (leader, term 2) is the first to report as committed")
 }
 
 func TestTheStoryOfACrashHasItsTopFrames(t *testing.T) {
@@ -155,7 +155,7 @@ func TestANodeWithoutAStatusIsNoHealthyExample(t *testing.T) {
 	run.Samples["n2"] = nil
 	run.Waits = map[string]string{"n2": stuck, "n3": stuck}
 
-	requireUntold(t, Explain(run, stuckFollower()), "as at a healthy node")
+	requireUntold(t, Explain(run, stuckFollower()), "where it would on a healthy node")
 }
 
 func TestTheStoryOfASecondNilPointerHasItsOwnFrames(t *testing.T) {

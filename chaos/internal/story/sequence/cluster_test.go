@@ -77,9 +77,9 @@ func TestAHeldMessageHasItsArrowOnlyWhenItArrives(t *testing.T) {
 	p.note(900, Fault, "heal")
 
 	p.wantRows(t,
-		"10 undelivered n1 n2 append held up",
+		"10 undelivered n1 n2 append delayed",
 		"20 undelivered n2 n3 append never delivered",
-		"30 undelivered n3 n1 append held up",
+		"30 undelivered n3 n1 append delayed",
 		"900 fault heal",
 		"910 delivered n1 n2 append 0.9 s late")
 }
@@ -184,7 +184,7 @@ func TestALongDiagramKeepsTheViolationAndSaysWhatItLacks(t *testing.T) {
 		t.Errorf("the diagram has %d rows", len(c.Rows))
 	}
 	page, err := c.HTML()
-	for _, want := range []string{"the wrong read", "rows left out", "1 refused or undelivered message not drawn", "full at 55.000 s"} {
+	for _, want := range []string{"the wrong read", "rows omitted", "1 rejected or undelivered message not shown", "filled up at 55.000 s"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q: %v", want, err)
 		}
