@@ -47,6 +47,14 @@ type Kind string
 // printed returns the name that users see.
 func (k Kind) printed() string { return humanize.Fault(string(k)) }
 
+// printedKinds returns the names that an error may suggest.
+func printedKinds() (names []string) {
+	for _, kind := range Kinds() {
+		names = append(names, kind.printed())
+	}
+	return names
+}
+
 // ErrFault is wrapped by every error about an unknown fault or a wrong parameter.
 var ErrFault = errors.New("fault")
 
@@ -102,9 +110,9 @@ const healsItself = "the lab heals each fault at the end of its `for`, as in `at
 
 // unknownKind returns the error for a word that is no type of fault.
 func unknownKind(word string) error {
-	hint := suggest.Hint(word, humanize.Strings(Kinds()),
+	hint := suggest.Hint(word, printedKinds(),
 		"use kill, partition, pause, or another type that `"+ownname.Command()+" list faults` prints")
-	return fmt.Errorf("%w %q is unknown; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
+	return fmt.Errorf("unknown %w %q;  %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
 }
 
 // ParseFault parses a fault in the format of Fault.String.

@@ -131,13 +131,14 @@ func TestARandomTargetAvoidsNodesWithAnActiveFault(t *testing.T) {
 
 func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 	for _, c := range []struct{ fault, want string }{
-		{"kil leader", `fault "kil" is not known; use `},
-		{"restart db", `fault "restart" is not known; write kill`},
+		{"kil leader", `unknown fault "kil"; did you mean kill?`},
+		{"crsh leader", `unknown fault "crsh"; use kill, `},
+		{"restart db", `unknown fault "restart"; write kill`},
 		{"all", "raftlab run everything"},
 		{"member", "write add, remove or replace"},
 		{"none", "raftlab run no-faults"},
 		{"strobe_skews leader", "partition, pause"},
-		{"", `fault "" is not known`},
+		{"", `unknown fault ""`},
 		{"crash leadr", "did you mean leader?"},
 		{"crash who?", "one, minority, half, majority, leader, follower, leader-minority, all, same, other, nodes such as n1,n3"},
 		{"crash", "fault crash: name a target, such as crash leader"},
@@ -157,7 +158,7 @@ func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 		{"loss all loss=30", "loss=30 is not a percentage from 0% to 100%"},
 		{"loss all loss=100%", "loss=100% must be from 0.1% to 99%"},
 		{"crash n1 during=snapshot signal=TERM", "during=snapshot needs signal=KILL"},
-		{"one-way n1 dir=in", `parameter "dir" is not known; did you mean direction?`},
+		{"one-way n1 dir=in", `unknown parameter "dir"; did you mean direction?`},
 		{"one-way n1 direction=up", "direction=up is not one of out, in"},
 		{"one-way n1 direction=in direction=out", "direction is given twice"},
 	} {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/fault/chain"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
@@ -101,7 +100,7 @@ func namedBy(s chain.Step) (Fault, error) {
 
 	switch {
 	case !known:
-		words := humanize.Strings(Kinds())
+		words := printedKinds()
 		for _, m := range chain.Steps {
 			words = append(words, string(m.Word))
 		}
