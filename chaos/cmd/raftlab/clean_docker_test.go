@@ -210,10 +210,10 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	}{
 		{"--project shop", "it neither publishes nor exposes a port; select the port for clients with --port; if web is not a node, list the nodes with --nodes", verdict.ExitUsage},
 		{"--project shop --nodes db1,db1,db2", "--nodes db1,db1,db2 names db1 twice", verdict.ExitUsage},
-		{"--project shop --nodes db1,db2 --port 9999", "db1: wrong option: --port 9999 is none of its ports [7000]", verdict.ExitUsage},
+		{"--project shop --nodes db1,db2 --port 9999", "db1: invalid option: --port 9999 is none of its ports [7000]", verdict.ExitUsage},
 		{"--project shop --nodes db1,db9", `service "db9" is not in the compose project shop`, verdict.ExitUsage},
 		{"--project shp", `the compose project "shp" has no containers`, verdict.ExitUsage},
-		{"--project busy", fmt.Sprintf("another run uses these nodes: run other-run is active (process %d); wait for its end\n", os.Getpid()), verdict.ExitEnvironment},
+		{"--project busy", fmt.Sprintf("another run is using these nodes: run other-run is active (process %d); wait for its end\n", os.Getpid()), verdict.ExitEnvironment},
 		{"--project cut", "faults by hand are still in force in the project cut; end them first: raftlab fault heal --project cut", verdict.ExitEnvironment},
 	} {
 		out := t.TempDir()

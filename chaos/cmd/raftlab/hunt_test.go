@@ -29,7 +29,7 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--outside db":                "are for an application",
 		"--not-promised long-cut":     "raftlab: --not-promised: long-cut is a fault of applications",
 		"--seed x":                    `--seed "x" is not a whole number`,
-		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
+		"--faults crsh":               `--faults: unknown fault "crsh"; use kill, `,
 		"--faults reorder":            "no fault is possible: reorder: ",
 		"--not-promised durabilty":    `--not-promised: "durabilty" is not a guarantee; did you mean durability?`,
 		"--system raftd,etcd":         "give one --system",

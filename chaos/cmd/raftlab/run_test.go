@@ -53,7 +53,7 @@ func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
 	}
 	wantEffects(t, got)
 	for _, want := range []string{
-		"  process\n", "fault #1 partition leader: ", "healed #1 partition leader; verified: ", "leader n", "healed: all 3 nodes",
+		"  process\n", "fault #1 partition leader: ", "healed #1 partition leader; verified: ", "leader n", "converged: all 3 nodes",
 		"clients ", " ok, ", "\nleaders ", " elections; ", "checks  ", " passed",
 		"\nreport  runs/", "\nrepeat  raftlab run --schedule ", "--seed 5 ",
 	} {
@@ -113,10 +113,10 @@ func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	}
 	got := invoke(t, []string{"GITHUB_ACTIONS=true"}, "run", "--backend", "process", "--nodes", "3", "--binary", broken, "--out", out)
 	const why = "n1 ended with code 7: the disk is on fire"
-	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "the test could not begin: process: "+why) || !strings.Contains(got.stderr, why) || strings.Count(got.stderr, "\n") != 1 {
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "the test could not start: process: "+why) || !strings.Contains(got.stderr, why) || strings.Count(got.stderr, "\n") != 1 {
 		t.Errorf("exit code %d, stderr %q; want %d and one line with %q", got.code, got.stderr, verdict.ExitEnvironment, why)
 	}
-	if !strings.Contains(got.stdout, "\n::error title=ENVIRONMENT%3A default seed ") || !strings.Contains(got.stdout, "::run: the test could not begin: process: "+why) {
+	if !strings.Contains(got.stdout, "\n::error title=ENVIRONMENT%3A default seed ") || !strings.Contains(got.stdout, "::run: the test could not start: process: "+why) {
 		t.Errorf("the annotations for GitHub are missing:\n%s", got.stdout)
 	}
 	made := filepath.Join(out, "latest", "report.html")
@@ -144,7 +144,7 @@ func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	if report.Verdict != "ENVIRONMENT" || report.ExitCode != verdict.ExitEnvironment || !strings.Contains(report.Reason, why) {
 		t.Errorf("run.json contains %+v; want the verdict ENVIRONMENT and the reason %q", report, why)
 	}
-	for file, want := range map[string]string{"summary.md": why, "report.html": "The run could not be judged.", "junit.xml": `errors="1"`, "nodes/n1/log": "the disk is on fire", "nodes/n3/log": ""} {
+	for file, want := range map[string]string{"summary.md": why, "report.html": "The lab could not run the test.", "junit.xml": `errors="1"`, "nodes/n1/log": "the disk is on fire", "nodes/n3/log": ""} {
 		text, err := os.ReadFile(filepath.Join(out, "latest", file))
 		if err != nil || !strings.Contains(string(text), want) {
 			t.Errorf("the file %s does not contain %q: %v, %q", file, want, err, text)

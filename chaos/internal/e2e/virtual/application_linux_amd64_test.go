@@ -77,7 +77,7 @@ func TestAnErrorThatAlsoComesWithoutFaultsIsNoFinding(t *testing.T) {
 	e2e.WriteFiles(t, dir, map[string]string{"compose.yaml": "services:\n  api: {image: " + image + "}\n"})
 
 	got, r := e2e.RunProject(t, dir, "at 1s pause api for 20s\nend 22s\n", append(inVirtualTime, "--converge-within", "5s")...)
-	if r.Verdict != verdict.Pass || !strings.Contains(got.Stdout, "the project shows this sign without faults too") {
+	if r.Verdict != verdict.Pass || !strings.Contains(got.Stdout, "the project also does this without faults") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 }

@@ -77,7 +77,7 @@ func TestTheLabStartsANodeAfterADeclaredExitBesideAFaultThatWouldNot(t *testing.
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantSaid(t, dir, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", verdict.ExitPass, "the lab starts it again")
+		wantSaid(t, dir, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", verdict.ExitPass, "; restarting it")
 	}
 }
 
@@ -110,5 +110,5 @@ func TestAnExitAtTheFirstStartFails(t *testing.T) {
 	dir := editedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
 
 	wantSaid(t, dir, "run deposed-leader --system .", verdict.ExitFail, "n2 exited unexpectedly during cluster startup")
-	wantSaid(t, dir, "run deposed-leader --system . --exits ^starting,.*no.port", verdict.ExitPass, "starts it again")
+	wantSaid(t, dir, "run deposed-leader --system . --exits ^starting,.*no.port", verdict.ExitPass, "restarting it")
 }

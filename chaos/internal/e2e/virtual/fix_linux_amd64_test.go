@@ -52,7 +52,7 @@ func TestOnlyATrueFixPassesItsTest(t *testing.T) {
 	t.Parallel()
 
 	failed, said := failedRun(t, storeWithClassicBugs)
-	if !strings.Contains(said, "title   A deposed leader") || !strings.Contains(said, "likely  The leader reads") {
+	if !strings.Contains(said, "title   A deposed leader") || !strings.Contains(said, "cause   Likely: The leader serves reads") {
 		t.Errorf("seed 1: the run prints no title or no cause:\n%s", said)
 	}
 

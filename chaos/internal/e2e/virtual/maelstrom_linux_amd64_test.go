@@ -26,7 +26,7 @@ func TestAMaelstromNodeFailsOnlyWithItsPlantedBug(t *testing.T) {
 		code int
 		want string
 	}{
-		{"", verdict.ExitPass, "a client read at the deposed"},
+		{"", verdict.ExitPass, "a client read from the deposed"},
 		// The title is that of one key, which the run may not have read again. The reason then names the stale reads of the others.
 		{"local-read", verdict.ExitFail, "A stale read returned an old value|reads were stale, but no write was lost"},
 	} {

@@ -160,7 +160,7 @@ func TestNodesThatPanicUntilTheyCanJoinNeedADeclaration(t *testing.T) {
 	for _, when := range []string{"before-it-listens", "later"} {
 		run := "run deposed-leader --system . --node-env JOINS=" + when
 		wantSaid(t, dir, run, verdict.ExitFail, "no panic in any log")
-		wantSaid(t, dir, run+" --exits cannot.join", verdict.ExitPass, "starts it again: panic: cannot join")
+		wantSaid(t, dir, run+" --exits cannot.join", verdict.ExitPass, "restarting it: panic: cannot join")
 	}
 }
 

@@ -54,8 +54,8 @@ func TestAStallInAShortFaultOrAChainFailsWithItsSymptom(t *testing.T) {
 	neverCampaigns := exampleWith(t, "node.go", "case time.Now().Before(", `case n.leaderID != "": case time.Now().Before(`)
 
 	for _, c := range []struct{ store, scenario, symptom, says string }{
-		{needsAll, "follower-down", "availability: no-commit", "A leader with a majority committed no write"},
-		{needsAll, "deposed-leader", "availability: no-commit", "A leader with a majority committed no write"},
+		{needsAll, "follower-down", "availability: no-commit", "A leader with a quorum committed no writes"},
+		{needsAll, "deposed-leader", "availability: no-commit", "A leader with a quorum committed no writes"},
 		{neverCampaigns, "leader-down", "availability: no-leader", "A connected majority had no leader"},
 		{neverCampaigns, "deposed-leader", "availability: no-leader", "A connected majority had no leader"},
 	} {

@@ -74,7 +74,7 @@ func TestAReplayStopsWithTheStacksOfTheNodes(t *testing.T) {
 	}
 	run(t, []string{"replay", latest, "--stop-at", "1s", "--out", dir}, &said)
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
-	if !strings.Contains(said.String(), "stopped 1s after the start") || !strings.Contains(string(log), "goroutine ") {
+	if !strings.Contains(said.String(), "stopped 1s after the cluster started") || !strings.Contains(string(log), "goroutine ") {
 		t.Errorf("want stacks in the log (%v):\n%s\n%.2000s", err, &said, log)
 	}
 }

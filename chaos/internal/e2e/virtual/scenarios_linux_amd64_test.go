@@ -38,16 +38,16 @@ func withFailingSeed(t *testing.T, args ...string) (output string) {
 
 // rightCauses has the beginnings of the causes that are true of a classic bug.
 var rightCauses = map[string][]string{
-	"local-read":      {"The leader reads without confirming"},
-	"early-read":      {"A new leader reads before"},
-	"lease-read":      {"The leader's lease", "The leader reads without confirming"},
+	"local-read":      {"The leader serves reads without confirming"},
+	"early-read":      {"A new leader serves reads before"},
+	"lease-read":      {"The leader's lease", "The leader serves reads without confirming"},
 	"ack-by-index":    {"A waiting client gets"},
 	"match-from-log":  {"The leader counts entries"},
 	"commit-past-new": {"A follower commits entries"},
-	"figure-8":        {"A leader commits an entry of an earlier term"},
+	"figure-8":        {"A leader commits an old-term entry"},
 	"longest-log":     {"A node votes for a candidate"},
 	"vote-not-saved":  {"A node forgets its vote"},
-	"old-votes":       {"A candidate counts a vote of an earlier term"},
+	"old-votes":       {"A candidate counts a vote from an earlier term"},
 	"always-truncate": {"A follower truncates its log"},
 
 	"reply-before-fsync":  {"Acknowledged entries do not survive"},
@@ -84,7 +84,7 @@ func TestEachClassicBugFailsItsScenario(t *testing.T) {
 			for _, cause := range rightCauses[c.bug] {
 				right += strings.Count(said, cause)
 			}
-			if strings.Count(said, "Seen: ") != right {
+			if strings.Count(said, "Evidence: ") != right {
 				t.Errorf("a cause is wrong: %s", said)
 			}
 		})

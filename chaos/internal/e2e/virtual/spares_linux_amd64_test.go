@@ -31,7 +31,7 @@ end 14s
 	code := run(t, []string{"run", "-f", example + "docker-compose.yml", "-f", example + "spares.yml",
 		"--backend", "virtual", "--schedule", file, "--out", t.TempDir()}, &said)
 
-	for _, want := range []string{"s2 left", "s3 joined", "s4 joined", "unsupported: at 12s add all", "all 3 nodes have applied index"} {
+	for _, want := range []string{"s2 left", "s3 joined", "s4 joined", "unsupported: at 12s add all", "all 3 nodes reached applied index"} {
 		if code != verdict.ExitPass || !strings.Contains(said.String(), want) {
 			t.Fatalf("seed 1: got the exit code %d, want PASS and %q:\n%s", code, want, &said)
 		}

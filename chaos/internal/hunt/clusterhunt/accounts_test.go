@@ -72,11 +72,11 @@ func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
 	s, _, _ := hunted(t, healthy, inThirdRun(func(r *verdict.Result) {
 		r.Verdict = verdict.Environment
 		r.Obstacle = verdict.WrongDescription
-		r.Reason = "wrong option: line 7"
+		r.Reason = "invalid option: line 7"
 		r.Exits = []diagnosis.Exit{{Node: "n1", Code: 2, Line: "panic"}} // it must not hide the description
 	}))
 
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "wrong option: line 7") || strings.Contains(s.Page(), "no verdict: ") {
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "invalid option: line 7") || strings.Contains(s.Page(), "no verdict: ") {
 		t.Errorf("seed 1: got %s %s\n%s", s.Verdict, s.Reason, s.Page())
 	}
 }

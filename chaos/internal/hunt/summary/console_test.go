@@ -23,7 +23,7 @@ func TestTheConsoleHasEachPartOfAFindingAndFewOfItsLogLines(t *testing.T) {
 	f.Diagnosis.Causes = make([]diagnosis.Cause, 3)
 
 	text := consoleOf(&f)
-	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix", "send"} {
+	for _, label := range []string{"events", "logs", "cause", "note", "report", "repeat", "try fix", "send"} {
 		if strings.Count(text, "a log line") != 4 || !strings.Contains(text, "\n"+label) {
 			t.Fatalf("want 4 log lines, and %q:\n%s", label, text)
 		}
