@@ -43,9 +43,9 @@ func TestAStepWithAWrongFaultIsRefusedWithItsCause(t *testing.T) {
 	for plan, want := range map[string]string{
 		"cutt:b":             "neither an action nor a fault type",
 		"chain:all":          "cannot be in a plan",
-		"delay:b+delay=soon": "is not a time",
+		"delay:b+delay=soon": "is not a duration",
 		"disk-full:b@vote-1": "can wait for a disk call",
-		"crash:shared":       `"shared" is not possible`,
+		"crash:shared":       `"shared" is not allowed`,
 	} {
 		_, err := ParseFault("chain all plan=" + plan)
 		if err == nil || !strings.Contains(err.Error(), want) {

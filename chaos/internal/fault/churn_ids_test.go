@@ -240,7 +240,7 @@ func TestTheEvidenceOfAChurnNeedsNewIDs(t *testing.T) {
 		"the new node has an old id": {
 			Add, func(m *members) { m.spoil = func(c *harness.Configured) { c.ID = "a" } }, Indeterminate, "a voter with a new id at n4:1"},
 		"the new node stays a learner": {
-			Replace, func(m *members) { m.spoil = func(c *harness.Configured) { c.Voter = false } }, Indeterminate, "add had no effect"},
+			Replace, func(m *members) { m.spoil = func(c *harness.Configured) { c.Voter = false } }, Indeterminate, "add command had no effect"},
 		"the target is no member": {
 			Remove, func(m *members) { m.now = configuration(5, "b@n2", "c@n3") }, Indeterminate, "n1 was not a member before"},
 	} {
@@ -290,7 +290,7 @@ func TestAWipeNeedsAKillARestartAndANewID(t *testing.T) {
 	}{
 		"wipe":                        {killed, died, "d", Verified, "n1 (id a) left the cluster, n1 joined with id d"},
 		"the node has its old id":     {killed, died, "a", Indeterminate, "a voter with a new id at n1:1"},
-		"the process has not ended":   {killed, alive, "d", Indeterminate, "had not ended"},
+		"the process has not ended":   {killed, alive, "d", Indeterminate, "did not exit"},
 		"the process ended by itself": {harness.Probe{State: harness.Exited, Exit: 1}, died, "d", Indeterminate, "not killed by SIGKILL"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

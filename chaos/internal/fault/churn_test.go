@@ -77,8 +77,8 @@ func TestCommandsChangeTheMembersAndNoMemberIsDropped(t *testing.T) {
 		"add without remove":       {Add, churned{lacks: harness.RemoveTask}, Verified, "n1 n2 n3 s1", "s1 joined"},
 		"remove":                   {Remove, churned{}, Verified, "n1 n2 s1", "n3 left"},
 		"replace":                  {Replace, churned{}, Verified, "n1 n2 s1", "n3 left"},
-		"add does nothing":         {Replace, ignoring(harness.AddTask), Indeterminate, "n1 n2 n3", "add had no effect"},
-		"remove does nothing":      {Remove, ignoring(harness.RemoveTask), Indeterminate, "n1 n2 n3", "remove had no effect"},
+		"add does nothing":         {Replace, ignoring(harness.AddTask), Indeterminate, "n1 n2 n3", "add command had no effect"},
+		"remove does nothing":      {Remove, ignoring(harness.RemoveTask), Indeterminate, "n1 n2 n3", "remove command had no effect"},
 		"a node misses a removal":  {Leave, churned{stale: "n1"}, Verified, "n1 n2 n3", "n1 still listed n3"},
 		"a node misses a newcomer": {Add, churned{stale: "n1"}, Verified, "n1 n2 n3", "n1 did not list s1"},
 	} {

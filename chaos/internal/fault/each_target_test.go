@@ -72,8 +72,8 @@ func TestTheTrafficOfOneTargetProvesNothingAtAnother(t *testing.T) {
 		lacks  string
 	}{
 		{loss, shaped(loss, control.Passed{Packets: 1000, Lost: 200}, control.Passed{}), "no packets were sent on n2's links"},
-		{loss, shaped(loss, control.Passed{Packets: 1000, Lost: 400}, control.Passed{Packets: 1000}), "none of the 1,000 packets of n2"},
-		{reset, shaped(reset, control.Passed{Packets: 9, Reset: 1}, control.Passed{Packets: 9}), "none of the 9 packets of n2"},
+		{loss, shaped(loss, control.Passed{Packets: 1000, Lost: 400}, control.Passed{Packets: 1000}), "none of the 1,000 packets on n2's links"},
+		{reset, shaped(reset, control.Passed{Packets: 9, Reset: 1}, control.Passed{Packets: 9}), "none of the 9 packets on n2's links"},
 		{names, &dns{link{links: answers, passed: map[control.Link]control.Passed{answers[0]: {Packets: 3, Lost: 3}, answers[1]: {}}}}, "n2 looked up no name"},
 		{parse(t, "command n1,n2"), &command{names: []string{"a"}, results: map[string]*executions{"a": {ok: 1, at: []string{"n1"}}}}, "no command succeeded on n2"},
 	} {

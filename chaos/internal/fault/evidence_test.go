@@ -96,12 +96,12 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{"partition of a node that another fault has killed", bit, with(alive, func(o *Observations) { o.After, o.HeldAfter = probes(killed), []string{"n1"} }), Verified, "214 packets"},
 
 		{"crash and restart", &crash{}, died, Verified, "pid 100 → 200"},
-		{"crash that did not end the process", &crash{}, with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "had not ended"},
+		{"crash that did not end the process", &crash{}, with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "did not exit"},
 		{"crash by another signal", &crash{}, with(died, func(o *Observations) { o.During = probes(harness.Probe{State: harness.Exited, Exit: 1}) }), Indeterminate, "exited with code 1, not from SIGKILL"},
 		{"crash without a restart", &crash{}, with(died, func(o *Observations) { o.After = probes(killed) }), Indeterminate, "was not restarted"},
 		{"crash after which the old process runs", &crash{}, with(died, func(o *Observations) { o.After = probes(running) }), Indeterminate, "n1 was not restarted"},
 		{"crash of a node that was down", &crash{}, with(died, func(o *Observations) { o.Before = probes(killed) }), Skipped, "n1 was not running before the fault (state: exited)"},
-		{"crash without a probe during the fault", &crash{}, with(died, func(o *Observations) { o.During = nil }), Indeterminate, "had not ended"},
+		{"crash without a probe during the fault", &crash{}, with(died, func(o *Observations) { o.During = nil }), Indeterminate, "did not exit"},
 
 		{"pause of one process", &pause{}, slept, Verified, "n1 was paused and kept pid 100"},
 		{"pause that did not stop the process", &pause{}, with(slept, func(o *Observations) { o.During = probes(running) }), Indeterminate, "was not paused"},
@@ -131,7 +131,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 
 	one := func(p harness.Probe) *rolling { return &rolling{ended: map[string]harness.Probe{"n1": p}} }
 	wantEvidence(t, Fault{Kind: Rolling}, one(killed), died, Verified, "1 node restarted")
-	wantEvidence(t, Fault{Kind: Rolling}, one(running), died, Indeterminate, "not by SIGKILL")
+	wantEvidence(t, Fault{Kind: Rolling}, one(running), died, Indeterminate, "not from SIGKILL")
 	wantEvidence(t, Fault{Kind: Rolling}, one(killed), alive, Indeterminate, "n1 was not restarted")
 	wantEvidence(t, Fault{Kind: Rolling}, &rolling{}, died, Indeterminate, "n1 was not restarted in time")
 

@@ -112,7 +112,7 @@ const healsItself = "the lab heals each fault at the end of its `for`, as in `at
 func unknownKind(word string) error {
 	hint := suggest.Hint(word, printedKinds(),
 		"use kill, partition, pause, or another type that `"+ownname.Command()+" list faults` prints")
-	return fmt.Errorf("unknown %w %q;  %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
+	return fmt.Errorf("unknown %w %q; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
 }
 
 // ParseFault parses a fault in the format of Fault.String.

@@ -54,8 +54,8 @@ func TestALeaveIsProvenOnlyIfTheMembersChange(t *testing.T) {
 	}{
 		"the commands work":      {administered{}, Verified, "according to n2"},
 		"answers are lost":       {administered{loses: true}, Verified, "according to n2"},
-		"remove does nothing":    {administered{ignores: harness.RemoveTask}, Indeterminate, "remove had no effect"},
-		"add does nothing":       {administered{ignores: harness.AddTask}, Indeterminate, "add had no effect"},
+		"remove does nothing":    {administered{ignores: harness.RemoveTask}, Indeterminate, "remove command had no effect"},
+		"add does nothing":       {administered{ignores: harness.AddTask}, Indeterminate, "add command had no effect"},
 		"member always succeeds": {administered{ignores: harness.MemberTask}, Indeterminate, "injection failed"},
 	} {
 		t.Run(name, func(t *testing.T) {

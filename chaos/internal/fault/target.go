@@ -75,7 +75,7 @@ func ParseTarget(s string) (Target, error) {
 			if known && rolePattern.MatchString(name) {
 				hint += fmt.Sprintf(" (a service with this name is [%s]%s)", name[:1], name[1:])
 			}
-			return "", fmt.Errorf("unknown %w %q;  %s", ErrTarget, s, hint)
+			return "", fmt.Errorf("unknown %w %q; %s", ErrTarget, s, hint)
 		}
 		if slices.Contains(names[:i], name) {
 			return "", fmt.Errorf("%w %q names %s twice", ErrTarget, s, name)

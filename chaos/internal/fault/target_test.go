@@ -141,7 +141,7 @@ func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 		{"", `unknown fault ""`},
 		{"crash leadr", "did you mean leader?"},
 		{"crash who?", "one, minority, half, majority, leader, follower, leader-minority, all, same, other, nodes such as n1,n3"},
-		{"crash", "fault crash: name a target, such as crash leader"},
+		{"crash", "fault kill: name a target, such as kill leader"},
 		{"crash n1,n1", "twice"},
 		{"crash n1, n2", "one, minority"},
 		{"crash n1 n2", `"n2" is not name=value`},

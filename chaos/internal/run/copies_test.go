@@ -49,7 +49,7 @@ func TestOnlyACopyThatStaysDifferentFails(t *testing.T) {
 		"late":       {holding("old"), 20 * time.Second, verdict.Pass, ""},
 		"wrong":      {holding("old"), time.Hour, verdict.Fail, `for key k1, n1 has "new", n2 has "new", n3 has "old"`},
 		"missing":    {linearizability.Result{Outcome: linearizability.OK}, time.Hour, verdict.Fail, "n3 has nothing"},
-		"unreadable": {linearizability.Result{Outcome: linearizability.Failed, Error: "busy"}, time.Hour, verdict.Unknown, "not be read: busy"},
+		"unreadable": {linearizability.Result{Outcome: linearizability.Failed, Error: "busy"}, time.Hour, verdict.Unknown, "cannot read the replica on n3: busy"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := faulted(t, threeNodes{}), time.Now()

@@ -22,6 +22,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/internal/record/liveness"

@@ -8,7 +8,7 @@ import (
 
 func TestAWrongPlanIsRefusedWithItsCause(t *testing.T) {
 	for text, cause := range map[string]string{
-		"write,":                                 `the item ""`,
+		"write,":                                 `plan item ""`,
 		"write+restrat":                          "restart",
 		"pile+write":                             `"pile" is not allowed here`,
 		"write+kill+pause":                       "kill and pause are mutually exclusive",

@@ -11,16 +11,16 @@ import (
 func TestAWrongStepIsRefusedWithItsCause(t *testing.T) {
 	for plan, want := range map[string]string{
 		"cut:b+from=n1":    "no parameters",
-		"cut:n1":           `"n1" is not possible`,
+		"cut:n1":           `"n1" is not allowed`,
 		"cut:all":          "for one node",
 		"start:b":          "start:new",
 		"throttle:b":       "throttle:all",
 		"fail:b":           "a number from 1",
 		"kill:b@vote":      "a number from 1",
 		"kill:b@vote-0":    "a number from 1",
-		"kill:b@lunch-1":   `"lunch" is not possible`,
+		"kill:b@lunch-1":   `"lunch" is not allowed`,
 		"hang:b@receive-1": "cannot wait for the moment receive",
-		"remove:b@z":       `"z" is not possible`,
+		"remove:b@z":       `"z" is not allowed`,
 	} {
 		if _, err := Parse(plan); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", plan, err, want)

@@ -146,7 +146,7 @@ func TestTheScriptSaysWhenItChangesTheFolder(t *testing.T) {
 func TestTheScriptKeepsTheChangesOfItsReader(t *testing.T) {
 	_, clone := sent(t)
 	got := shell(t, clone, `echo fix | tee server.c > gone.c; RAFTLAB=true sh finding/repeat.sh; cat server.c gone.c`)
-	if !strings.Contains(got, "your ./server.c stays") || !strings.HasSuffix(got, "fix\nfix\n") {
+	if !strings.Contains(got, "keeping your ./server.c") || !strings.HasSuffix(got, "fix\nfix\n") {
 		t.Errorf("got\n%s", got)
 	}
 }

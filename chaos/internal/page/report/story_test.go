@@ -119,7 +119,7 @@ func TestTheFirstScreenSaysWhetherWritesWereLostAndQuotesErrors(t *testing.T) {
 		"<dt>lost writes</dt><dd>Yes.":                {put("v1"), put("v2"), read("v1", harness.FinalReads)},
 		"<dt>lost writes</dt><dd>None found":          {put("v1"), put("v2"), read("v1", ""), read("v2", harness.FinalReads)},
 		"<dt>lost writes</dt><dd>Inconclusive":        {put("v1"), put("v2"), read("v1", "")},
-		"with the error &#34;disk is full&#34;.</dd>": {put("v1"), refused, read("v2", "")},
+		"with error &#34;disk is full&#34;.</dd>": {put("v1"), refused, read("v2", "")},
 	} {
 		m := newMaker()
 		for i, op := range ops {

@@ -70,7 +70,7 @@ var rules = []rule{
 	{loss, truncatedLog, 0, eagerTruncation, "after a late request, a node was missing entries that it had accepted"},
 	{loss, oldCommit, sharedTerm | unsentCommit, oldTermCommit, "a leader advanced its commit index to an entry from an earlier term"},
 	{loss, unmatchedCommit, sharedTerm | brokenRule | restarted | changedMembers, commitPastMatch,
-		"a deposed leader with uncommitted entries received a commit index past the last match"},
+		"a deposed leader with uncommitted entries got a commit index past the last match"},
 	{damage, stateWentBack, 0, oldSnapshot, "a node's applied index decreased without a restart"},
 
 	{of(RefusedWrite), refusedWhenDeposed, otherDamage, refusalAfterAppend, "the node was the leader at the request, and deposed by the rejection"},

@@ -309,7 +309,7 @@ func TestEachCauseFitsIntoTheLinesOfAConsole(t *testing.T) {
 	const width = 92
 	for _, r := range rules {
 		c := r.cause.because(r.seen)
-		if max(len([]rune("Or: "+c.String())), len(c.Fix), len(c.Observation())) > width || c.Seen == "" {
+		if max(len([]rune("Likely: "+c.String())), len(c.Fix), len(c.Observation())) > width || c.Seen == "" {
 			t.Errorf("%s has no observation, or a line of more than %d characters", c.Name, width)
 		}
 	}
