@@ -36,7 +36,7 @@ func drawable(supports func(fault.Fault) error) (faults []fault.Fault, cannot []
 		}
 	}
 	for reason, names := range left {
-		cannot = append(cannot, fmt.Sprintf("%s: %s", humanize.List(names), reason))
+		cannot = append(cannot, fmt.Sprintf("%s: %s", humanize.Faults(names), reason))
 	}
 	slices.Sort(cannot)
 	return faults, cannot

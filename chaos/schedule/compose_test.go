@@ -65,7 +65,7 @@ func TestOneUnsupportedFaultDoesNotStandForItsType(t *testing.T) {
 	system := etcd.New(etcd.Options{})
 	t.Cleanup(system.Close)
 	_, cannot := Drawable(anything{}, system)
-	if text := strings.Join(cannot, "\n"); !strings.Contains(text, "crash follower during=snapshot") || strings.Contains(text, "crash:") {
+	if text := strings.Join(cannot, "\n"); !strings.Contains(text, "kill follower during=snapshot") || strings.Contains(text, "kill:") {
 		t.Errorf("etcd lacks only the kill during a snapshot, but the list is\n%s", text)
 	}
 	faults, err := ParseSupportedFaults("crash", func(f fault.Fault) error { return f.Supports(anything{}, system) })

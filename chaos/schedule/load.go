@@ -91,7 +91,7 @@ func parseLoad(words []string) (l Load, err error) {
 			l.ValueSize, valid = int(size), ok && size > 0
 		}
 		if !valid {
-			return l, fmt.Errorf("%q is not a part of a load such as `load clients=32 keys=16 rate=600 calm=60 at-leader=20 value-size=4KiB`", word)
+			return l, fmt.Errorf("invalid load setting %q; a full line looks like `load clients=32 keys=16 rate=600 calm=60 at-leader=20 value-size=4KiB`", word)
 		}
 	}
 	return l, nil

@@ -6,7 +6,7 @@ import (
 )
 
 func TestASavedScheduleKeepsItsSeedsItsModelAndItsNeeds(t *testing.T) {
-	const text = "seed 1\nseeds 10\nmodel eventual-registers\nneeds crash\nneeds chain 1\nneeds chain 2 +- crash pause\nend 1s\n"
+	const text = "seed 1\nseeds 10\nmodel eventual-registers\nneeds kill\nneeds chain 1\nneeds chain 2 +- kill pause\nend 1s\n"
 	s, err := ParseSchedule(strings.NewReader(text))
 	if err != nil || s.String() != text {
 		t.Errorf("got %v and\n%s", err, s)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -16,11 +17,13 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/workload"
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/plaintext"
+	"raftlab/internal/text/suggest"
 )
 
 // Schedule is a list of faults with their triggers. String formats a schedule as text, and ParseSchedule parses this text.
@@ -29,7 +32,7 @@ import (
 //	load clients=32 rate=600
 //	at 2.1s partition leader for 4.5s
 //	at ops 400 delay all delay=50ms for 3s    # with a parameter, after 400 operations
-//	at 9.8s crash leader for 3.2s
+//	at 9.8s kill leader for 3.2s
 //	end 15s
 //
 // Times and numbers of operations count from the end of the warm-up. Faults may overlap. The seed determines the faults and their
@@ -77,11 +80,13 @@ type Event struct {
 // ErrSchedule means that a schedule is invalid, or does not fit the cluster.
 var ErrSchedule = errors.New("schedule")
 
-func (e Event) String() string { return fmt.Sprintf("%s %s for %v", e.When, e.Fault, e.For) }
+func (e Event) String() string {
+	return fmt.Sprintf("%s %s for %v", e.When, humanize.Fault(e.Fault.String()), e.For)
+}
 
 // brief is like String, but only counts the actions of a storm.
 func (e Event) brief() string {
-	return fmt.Sprintf("%s %s for %v", e.When, fault.Record{Fault: e.Fault}.Name(), e.For)
+	return fmt.Sprintf("%s %s for %v", e.When, humanize.Fault(fault.Record{Fault: e.Fault}.Name()), e.For)
 }
 
 // lines is like String, but gives each action of a storm a line.
@@ -258,7 +263,7 @@ func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedul
 	fitted.Events = slices.DeleteFunc(slices.Clone(s.Events), func(e Event) bool {
 		_, err := s.fits(e.Fault, members, services, members[:min(1, len(members))])
 		if err != nil {
-			cannot = sets.Union(cannot, []string{fmt.Sprintf("%s: %v", e.Fault, err)})
+			cannot = sets.Union(cannot, []string{fmt.Sprintf("%s: %v", humanize.Fault(e.Fault.String()), err)})
 		}
 		return err != nil
 	})
@@ -398,13 +403,32 @@ func (s *Schedule) parseLine(words []string) (err error) {
 			s.Events = append(s.Events, e)
 		}
 	default:
-		if _, isFault := fault.KindOf(words[0]); isFault {
-			return fmt.Errorf("%q has no trigger; begin the line with its time, as in `at 2s %[1]s`", strings.Join(words, " "))
-		}
-		return fmt.Errorf("%q is not a line such as `seed 7`, `setting --batch=1`, `at 2s kill leader for 4s`, `limit 1m` or `end 20s`",
-			strings.Join(words, " "))
+		return unknownLine(words)
 	}
 	return err
+}
+
+// sampleLines has a valid line for each keyword that takes a fixed number of values.
+var sampleLines = map[string]string{
+	"seed": "seed 7", "seeds": "seeds 10", "nodes": "nodes 3", "workload": "workload lists", "model": "model eventual-registers",
+	"load": "load clients=32 rate=600", "limit": "limit 1m", "end": "end 20s",
+}
+
+// unknownLine says what is wrong with a line that has none of the valid forms.
+func unknownLine(words []string) error {
+	line := strings.Join(words, " ")
+	_, isFault := fault.KindOf(words[0])
+	sample, isKeyword := sampleLines[words[0]]
+
+	switch {
+	case isFault:
+		return fmt.Errorf("%q has no trigger; begin the line with its time, as in `at 2s %[1]s`", line)
+	case isKeyword:
+		return fmt.Errorf("%q has the wrong number of values; write it as in `%s`", line, sample)
+	}
+	keywords := append(slices.Sorted(maps.Keys(sampleLines)), "when", "setting", "tolerate", "needs", "check", "entry")
+	hint := suggest.Hint(words[0], keywords, "a fault line looks like `at 2s kill leader for 4s`")
+	return fmt.Errorf("unknown keyword %q; %s", words[0], hint)
 }
 
 // quoteName also escapes what a line would lose: the sign of a comment, and a second space.
@@ -440,10 +464,10 @@ func parseEvent(line []string) (e Event, err error) {
 	}
 
 	if len(duration) > 2 && slices.Contains(duration, "for") {
-		return e, fmt.Errorf("%q does not end with a duration such as `for 4s` alone; write parameters as name=value, before `for`", text)
+		return e, fmt.Errorf("%q has a parameter in the wrong place; write parameters as name=value, before `for`", text)
 	}
 	if len(duration) != 2 || duration[0] != "for" {
-		return e, fmt.Errorf("%q does not end with a duration such as `for 4s`; the lab heals each fault after its duration", text)
+		return e, fmt.Errorf("%q does not say how long the fault lasts; end the line with a duration such as `for 4s`", text)
 	}
 	e.For, err = offset(duration[1])
 	return e, err
@@ -464,7 +488,7 @@ func splitDuration(words []string) (ofFault, duration []string) {
 func offset(word string) (time.Duration, error) {
 	d, err := time.ParseDuration(word)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%q is not a time such as 2.5s", word)
+		return 0, fmt.Errorf("%q is not a time; write a positive number with a unit, such as 2.5s", word)
 	}
 	return d, nil
 }

@@ -103,7 +103,7 @@ func TestAScheduleShrinksEvenIfTheNumberOfNodesIsNotKnown(t *testing.T) {
 func TestShorteningAScheduleKeepsOverlapsAndTriggers(t *testing.T) {
 	c := candidate(t, "seed 1\nat 5s partition leader for 4s\nwhen leader pause follower for 1s\nat 12s crash leader for 3s\nat 13s delay all for 1s\nend 20s", 5, 10)
 	next := withoutGaps(c)[0]
-	const want = "seed 1\nat 500ms partition leader for 4s\nwhen leader pause follower for 1s\nat 5s crash leader for 3s\nat 6s delay all for 1s\nend 8.5s\n"
+	const want = "seed 1\nat 500ms partition leader for 4s\nwhen leader pause follower for 1s\nat 5s kill leader for 3s\nat 6s delay all for 1s\nend 8.5s\n"
 	if got := next.Schedule.String(); got != want || !next.possible() {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

@@ -21,8 +21,8 @@ func TestACutKeepsWhatHadBegunAndEndsSoonAfterTheMoment(t *testing.T) {
 	}
 	for at, want := range map[time.Duration]string{
 		-time.Second:    "seed 1\nend 500ms\n",
-		4 * time.Second: "seed 1\nat 0s delay all for 4.2s\nat 1s crash leader for 2s\nend 4.4s\n",
-		7 * time.Second: "seed 1\nat 0s delay all for 7.2s\nat 1s crash leader for 2s\nat 5s pause one for 2.2s\nend 7.4s\n",
+		4 * time.Second: "seed 1\nat 0s delay all for 4.2s\nat 1s kill leader for 2s\nend 4.4s\n",
+		7 * time.Second: "seed 1\nat 0s delay all for 7.2s\nat 1s kill leader for 2s\nat 5s pause one for 2.2s\nend 7.4s\n",
 		time.Minute:     s.String(),
 	} {
 		if got := s.Cut(faults, start, start+at); got.String() != want || got.Validate() != nil {

@@ -26,7 +26,7 @@ func (s Schedule) Tolerant(named ...fault.Fault) Schedule {
 func parseTolerated(words []string) ([]string, error) {
 	promises, err := liveness.Parse(words...)
 	if err == nil && len(promises) == 0 {
-		return nil, fmt.Errorf("tolerate names nothing; use %s, or all", humanize.List(humanize.Strings(liveness.Promises)))
+		return nil, fmt.Errorf("tolerate needs a value; use %s, or all", humanize.List(humanize.Strings(liveness.Promises)))
 	}
 	return humanize.Strings(promises), err
 }

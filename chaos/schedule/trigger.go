@@ -64,7 +64,7 @@ func (t Trigger) String() string {
 
 // parseTrigger parses the trigger at the start of a line, and returns the remaining words.
 func parseTrigger(line []string) (t Trigger, rest []string, err error) {
-	bad := fmt.Errorf("%q does not begin with a trigger, such as %s", strings.Join(line, " "), triggerForms)
+	bad := fmt.Errorf("%q does not say when the fault starts; use a trigger such as %s", strings.Join(line, " "), triggerForms)
 	if len(line) < 2 {
 		return t, nil, bad
 	}
@@ -125,7 +125,7 @@ func (t Trigger) validate(before []Event) error {
 	case t.On == WhenHeal && len(before) == 0:
 		return errors.New("`when heal` needs an earlier fault")
 	case t.On == WhenRestart && !slices.ContainsFunc(before, func(e Event) bool { return e.Fault.MayRestart() }):
-		return errors.New("`when restart` needs an earlier fault that ends a process, such as kill")
+		return errors.New("`when restart` needs an earlier fault that kills a process, such as kill")
 	}
 	return nil
 }

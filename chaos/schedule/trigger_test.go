@@ -9,7 +9,7 @@ import (
 func TestALineThatCannotWorkIsRefusedWithItsCause(t *testing.T) {
 	for lines, want := range map[string]string{
 		"when heal crash one for 1s":                              "needs an earlier fault",
-		"at 1s pause one for 1s\nwhen restart crash one for 1s":   "ends a process",
+		"at 1s pause one for 1s\nwhen restart crash one for 1s":   "kills a process",
 		"at 1s idle for 1s\nat 2s crash same for 1s":              "same needs an earlier fault",
 		"at 1s crash all for 1s\nwhen restart crash other for 1s": "selects no node",
 		"when leader +soon crash one for 1s":                      "is not a time",

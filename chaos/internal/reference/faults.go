@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/applist"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
@@ -39,7 +40,7 @@ func typeTable() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		table += row(code(string(f.Kind)), escapes.Replace(f.Does), strings.Join(params, " "), where)
+		table += row(code(humanize.Fault(string(f.Kind))), escapes.Replace(f.Does), strings.Join(params, " "), where)
 	}
 	return table, nil
 }
