@@ -184,7 +184,7 @@ func TestRealClustersRunUntilOneRunFails(t *testing.T) {
 			t.Errorf("%s: got the finding %+v, want %+v", name, got, c.want)
 		}
 	}
-	if got := (Finding{Layer: "processes", Found: true, Check: "linearizable", Tries: 2, Hits: 1, Seconds: 2.5}).String(); got != "found after 2.5 s, in 1 of 2 runs: FAIL of the check linearizable" {
+	if got := (Finding{Layer: "processes", Found: true, Check: "linearizable", Tries: 2, Hits: 1, Seconds: 2.5}).String(); got != "found after 2.5 s, in 1 of 2 runs: failed check linearizable" {
 		t.Errorf("for a mutant that was found, String returned %q", got)
 	}
 	if got := (Finding{Layer: "processes", Tries: 3, Unknown: 1, Seconds: 7.5}).String(); got != "not found in 3 runs of 2 s, 1 UNKNOWN" {

@@ -46,7 +46,7 @@ func (f Finding) String() string {
 	check := humanize.Shorten(strings.ReplaceAll(f.Check, "|", "/"), 89)
 	tries := "tries"
 	if f.real() {
-		check, tries = "FAIL of the check "+check, "runs"
+		check, tries = "failed check "+check, "runs"
 	}
 	text := fmt.Sprintf("found after %.1f s", f.Seconds)
 	if f.States > 0 {

@@ -267,7 +267,7 @@ func ModuleRoot(dir string) (string, error) {
 	clone, found := ownsource.CloneAround(dir)
 	if !found {
 		absolute, _ := filepath.Abs(dir)
-		return "", fmt.Errorf("%s is not in the source of raftlab; run this command in a clone", absolute)
+		return "", fmt.Errorf("%s is outside the raftlab source tree; run this command in a clone", absolute)
 	}
 	return clone.Dir, nil
 }

@@ -31,26 +31,28 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 	var o bugsOptions
 	c := &cobra.Command{
 		Use:   "bugs [ID]...",
-		Short: "Run the mutation suite: plant bugs, and report which layer of the lab finds them",
-		Long: "Plants one bug at a time in a copy of the source, and runs the tests of this project on it.\n" +
-			"Without an ID, it plants all bugs of `raftlab list bugs`.\n" +
-			"The tests are divided into layers, from the unit tests to real clusters: see chaos/mutants/README.md.\n" +
-			"Exit codes: 0 all bugs were found and no harmless change was reported, 1 otherwise, 3 a layer could not run.",
+		Short: "Run mutation tests: plant bugs and see which test layer catches them",
+		Long: `Plants one bug at a time in a copy of the source and runs the project's tests against it. Without an ID, it plants every bug in
+raftlab list bugs. The tests are grouped into layers, from unit tests to real clusters (see chaos/mutants/README.md).
+
+Exits with 0 if every bug was found and no harmless change raised an alarm, 3 if a layer could not run, and 1 otherwise.`,
+		Example: `  raftlab bugs local-read   # plant one bug
+  raftlab bugs --canaries   # the subset that CI runs`,
 		ValidArgsFunction: mutantWords,
 		RunE:              func(_ *cobra.Command, ids []string) error { return o.run(stdout, ids) },
 	}
 
 	f := c.Flags()
 	f.StringSliceVar(&o.layers, "layers", mutants.Cheap(),
-		"layers to run; only the layers named raftd, processes and containers start real clusters")
-	f.IntVar(&o.seeds, "seeds", 1000, "number of seeds for each run of the simulator")
+		"test layers to run; only raftd, processes and containers start real clusters")
+	f.IntVar(&o.seeds, "seeds", 1000, "seeds per simulator run")
 	f.IntVar(&o.tries, "tries", 5,
-		"how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
+		"how often to run the simulator and the model checker's random walks, with new seeds each time")
 	f.StringVar(&o.explore, "explore", "",
-		"run only the model checker (the layer explorer), and pass these flags to go test ./raft/internal/modelcheck")
+		"run only the model checker (the explorer layer), passing these flags to go test ./raft/internal/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
-	f.BoolVar(&o.cheapest, "cheapest", false, "try all layers on each bug, the cheapest first, until one finds it")
-	f.StringVar(&o.build, "build", "", "only compile raftd with the named bug, into this `file`")
+	f.BoolVar(&o.cheapest, "cheapest", false, "try every layer on each bug, cheapest first, until one finds it")
+	f.StringVar(&o.build, "build", "", "compile raftd with the named bug into this `file`, and exit")
 	completeFlags(c, map[string]cobra.CompletionFunc{"layers": words(mutants.Layers()...)})
 	return c
 }

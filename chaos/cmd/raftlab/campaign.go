@@ -38,17 +38,21 @@ type campaignOptions struct {
 func campaignCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "campaign",
-		Short: "Run many seeds or tests on all cores, or on Kubernetes, and print one table",
+		Short: "Run many seeds in parallel, locally or on Kubernetes",
+		Example: `  raftlab campaign sim --seeds 100000
+  raftlab campaign run kill-leader --count 20`,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("give a command: %s campaign sim, or %s campaign run SCENARIO...", ownname.Command(), ownname.Command())
+			return usage("specify a command: %s campaign sim, or %s campaign run SCENARIO...", ownname.Command(), ownname.Command())
 		},
 	}
 
 	var simulator, tests campaignOptions
 	s := &cobra.Command{
 		Use:   "sim",
-		Short: "Simulate many clusters",
-		Args:  noWords,
+		Short: "Run many simulator seeds",
+		Example: `  raftlab campaign sim --seeds 100000
+  raftlab campaign sim --kubernetes raftlab/campaign:dev --parallel 8`,
+		Args: noWords,
 		RunE: func(c *cobra.Command, _ []string) error {
 			here := func() error { return simulator.do(stdout, c.ErrOrStderr()) }
 			if simulator.Image != "" || simulator.part >= 0 {
@@ -61,8 +65,10 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 	s.Flags().IntVar(&simulator.Runs, "seeds", 10_000, "number of seeds")
 
 	r := &cobra.Command{
-		Use:   "run SCENARIO... [-- FLAGS]",
-		Short: "The same as `raftlab run --count` with consecutive seeds, also in pods; FLAGS are flags of `raftlab run`",
+		Use:     "run SCENARIO... [-- FLAGS]",
+		Short:   "Run scenarios with consecutive seeds",
+		Long:    "Works like raftlab run --count, but can also run in Kubernetes pods. FLAGS are passed to raftlab run.",
+		Example: `  raftlab campaign run kill-leader --count 20 -- --nodes 3`,
 		RunE: func(c *cobra.Command, words []string) error {
 			if n := c.ArgsLenAtDash(); n >= 0 {
 				tests.runFlags = words[n:]
@@ -77,18 +83,17 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 		ValidArgsFunction: scenarioWords,
 	}
 	tests.register(r.Flags(), 1)
-	r.Flags().IntVar(&tests.Runs, "count", 10, "number of runs of each scenario")
+	r.Flags().IntVar(&tests.Runs, "count", 10, "runs per scenario")
 
 	c.AddCommand(s, r)
 	return c
 }
 
 func (c *campaignOptions) register(f *pflag.FlagSet, parallel int) {
-	f.StringVar(&c.seedText, "seed", "", "first seed (default: a random number, which is printed)")
-	f.IntVar(&c.Parallel, "parallel", parallel, "number of runs, processes or pods at a time")
+	f.StringVar(&c.seedText, "seed", "", "first seed (default: random)")
+	f.IntVar(&c.Parallel, "parallel", parallel, "number of concurrent runs, processes or pods")
 	f.StringVar(&c.Image, "kubernetes", "",
-		"run the campaign in Kubernetes pods with this `image`, in the current context and namespace of kubectl; "+
-			"`make image-campaign` builds the image")
+		"run in pods with this `image` (see make image-campaign), in kubectl's current context and namespace")
 	f.IntVar(&c.part, "part", -1, "run only this part")
 	f.IntSliceVar(&c.only, "only", nil, "numbers of some parts; --part is then an index in this list")
 	f.StringVar(&c.result, "result", "", "file for the result of the part, as JSON")
@@ -133,8 +138,8 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 	case c.Image == "":
 		return runBatch(ctx, stdout, requests, f)
 	case requests[0].Plan.Adopted():
-		return usage("--kubernetes starts new nodes in the pods of the campaign; " +
-			"to test nodes that run already, use --in-cluster after -- instead")
+		return usage("--kubernetes starts new nodes in the campaign's pods; " +
+			"to test running nodes, use --in-cluster after -- instead")
 	}
 	batch.RemoveFiles(f.Out)
 	return concludeBatch(ctx, stdout, c.inPods(ctx, requests))
@@ -182,17 +187,17 @@ func (c *campaignOptions) requests() ([]batch.Request, *launch.Flags, error) {
 	f := launch.NewFlags()
 	flags := f.Set
 	if err := flags.Parse(c.runFlags); err != nil {
-		return nil, nil, usage("the flags after -- are not valid for the command run: %w", err)
+		return nil, nil, usage("invalid run flags after --: %w", err)
 	}
 	if c.Image != "" && strings.Contains(f.System, ",") {
 		return nil, nil, usage("--kubernetes needs one --system")
 	}
 	if flags.NArg() > 0 {
-		return nil, nil, usage("%q is not possible after --; name all scenarios before --", flags.Arg(0))
+		return nil, nil, usage("%q is not allowed after --; name all scenarios before --", flags.Arg(0))
 	}
 	for _, name := range campaignSets {
 		if flags.Changed(name) {
-			return nil, nil, usage("--%s is not possible after --, "+
+			return nil, nil, usage("--%s is not allowed after --, "+
 				"because the campaign selects the scenario, the seed and the number of runs", name)
 		}
 	}
@@ -217,7 +222,7 @@ func (c *campaignOptions) inPods(ctx context.Context, requests []batch.Request) 
 		row := batch.NotRun(request)
 		row.IsBrief = true
 		row.Tried = ctx.Err() == nil
-		row.Reason = "no pod has returned a result"
+		row.Reason = "no pod returned a result"
 		if err != nil {
 			row.Reason += ": " + oneLine(err)
 		}

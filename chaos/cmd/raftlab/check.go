@@ -49,7 +49,7 @@ func recorded(args []string) (report.Run, error) {
 	at := directory(args)
 	info, err := os.Stat(at)
 	if errors.Is(err, fs.ErrNotExist) {
-		return report.Run{}, usage("%s does not exist; give a run directory, or %s", at, linearizability.Formats)
+		return report.Run{}, usage("%s does not exist; specify a run directory or %s", at, linearizability.Formats)
 	}
 
 	if err == nil && !info.IsDir() {
@@ -64,10 +64,10 @@ func recorded(args []string) (report.Run, error) {
 	if errors.Is(err, report.ErrNoRun) || err == nil && len(r.History.Operations) == 0 {
 		for _, missing := range r.Missing {
 			if why, told := strings.CutPrefix(missing, "history.jsonl: "); told {
-				return report.Run{}, usage("%s has no history that can be read: %s", at, why)
+				return report.Run{}, usage("%s has no readable history: %s", at, why)
 			}
 		}
-		return report.Run{}, usage("%s has no history: give a run directory, or %s", at, linearizability.Formats)
+		return report.Run{}, usage("%s has no history: specify a run directory or %s", at, linearizability.Formats)
 	}
 	return r, err
 }
@@ -91,13 +91,13 @@ var huntName = regexp.MustCompile(`^\d{8}-\d{6}-hunt-\d+(\.\d+)?$`)
 func refuseHunt(dir string) error {
 	_, err := os.Stat(filepath.Join(dir, summary.DataFile))
 	if err == nil {
-		return usage("%s is a hunt, not a run; its summary is %s, and names the run of each finding",
+		return usage("%s is a hunt, not a run; its summary, %s, links to each finding's run",
 			dir, filepath.Join(dir, summary.PageFile))
 	}
 
 	target, err := filepath.EvalSymlinks(dir)
 	if err == nil && huntName.MatchString(filepath.Base(target)) {
-		return usage("%s is a hunt, not a run; it still runs or has ended early, so its summary %s is missing",
+		return usage("%s is a hunt, not a run; it is still running or stopped early, so its summary %s is missing",
 			dir, filepath.Join(dir, summary.PageFile))
 	}
 	return nil
@@ -116,38 +116,22 @@ func checkCommand(stdout io.Writer) *cobra.Command {
 	var flags checkFlags
 	c := &cobra.Command{
 		Use:   "check HISTORY...",
-		Short: "Check a history that raftlab, Jepsen or another tool has recorded",
-		Long: `Checks a recorded history. HISTORY is a run directory, a store directory of Jepsen, a report of etcd's robustness tests, - for standard input, or a file:
-` + linearizability.Formats + `.
-Several runs, or a folder of runs, get one verdict each. Several files are the clients of one history, with the times of one clock,
-unless they show that they are separate tests; --assume one-test or separate-tests decides.
+		Short: "Check a history recorded by raftlab, Jepsen or another tool",
+		Long: `HISTORY is a run directory, a Jepsen store directory, an etcd robustness report, a file, or - for standard input.
+A file can be ` + linearizability.Formats + `.
 
-The first lines say what each field and word of a file was taken to mean. --map corrects this, with rules of the same form:
-  FIELD=MEANING        bucket=key, or Output.Term=ignore
-  FIELD:WORD=MEANING   status:stored=ok, or op:3=cas
-  FUNCTION/...         put/output=previous, for the operations of one function
-  TEXT=skip            leaves out the lines that contain TEXT and are no operations, such as the notes of a test
+Several runs, or a directory of runs, get one verdict each. Several files are treated as the clients of one test that share a clock,
+unless they turn out to be separate tests; --assume one-test or separate-tests overrides this.
 
-A field in the record of a whole operation can mean:
-` + advice.Fields.String() + `
-A word in its status, error or output can mean:
-` + advice.Outcomes.String() + `
-A word for a function can mean:
-` + advice.Functions.String() + `
-A field of an event, which is a call or a completion, can mean:
-` + advice.EventFields.String() + `
-A word in its status can mean:
-` + advice.Types.String() + `
+For a run directory, check repeats all of the run's checks, even with --level. With --model or --initial, or without a record.json, the
+verdict covers only the history, not the faults, logs or node state. It is UNKNOWN if the history is truncated, has changed since the run,
+or is too short to show a violation.
 
-The functions and results in the history show its model, and with it the checks. --model sets another one:
-` + judge.Models() + `
-For a run directory without --model and --initial, the command repeats all checks of the run, also with --level. Otherwise, or if the
-directory has no record.json, the verdict covers only the history, not the faults, the logs and the state of the nodes. It is UNKNOWN if the history is cut
-off, has changed since the run, or contains too little to find a violation.`,
-		Example: `  raftlab check runs/latest           # repeat all checks of a run
-  raftlab check store/latest          # the last test of Jepsen
-  raftlab check client-*.jsonl        # the clients of one test
-  raftlab check h.csv --map bucket=key  # say what a column means`,
+raftlab help histories lists the models and the --map rules.`,
+		Example: `  raftlab check runs/latest             # recheck a run
+  raftlab check store/latest            # the latest Jepsen test
+  raftlab check client-*.jsonl          # one file per client
+  raftlab check h.csv --map bucket=key  # map a column to a field`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage("check needs one history: a run directory, such as runs/latest, or %s", linearizability.Formats)
@@ -175,8 +159,38 @@ off, has changed since the run, or contains too little to find a violation.`,
 	}
 
 	flags.add(c)
-	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its details as JSON")
+	c.Flags().BoolVar(&flags.json, "json", false, "print the result as JSON")
 	return c
+}
+
+// historiesHelp is the text of `raftlab help histories`.
+func historiesHelp() string {
+	return rewrap(`MODELS
+
+raftlab check infers the model, and with it the checks, from a history's operations and results. --model selects another one:
+` + judge.Models() + `
+FIELD MAPPING
+
+The first lines of output show how each field and word in a file was interpreted. To correct them, pass --map rules of the same form:
+  FIELD=MEANING        bucket=key, or Output.Term=ignore
+  FIELD:WORD=MEANING   status:stored=ok, or op:3=cas
+  OPERATION/...        put/output=previous, for one kind of operation
+  TEXT=skip            skips lines that contain TEXT and aren't operations, such as test notes
+
+In a file with one record per operation, a field can mean:
+` + advice.Fields.String() + `
+
+A word in its status, error or output can mean:
+` + advice.Outcomes.String() + `
+
+An operation name can mean:
+` + advice.Functions.String() + `
+
+In a file with separate call and completion events, a field can mean:
+` + advice.EventFields.String() + `
+
+A word in an event's status can mean:
+` + advice.Types.String() + "\n")
 }
 
 // check judges the paths as one history, or each by itself.
@@ -200,23 +214,23 @@ func (f *checkFlags) check(ctx context.Context, stdout io.Writer, paths []string
 
 // addMapFlag defines --map.
 func addMapFlag(c *cobra.Command, rules *[]string) {
-	c.Flags().StringArrayVar(rules, "map", nil, "what a field or a word of the file means, such as bucket=key,status:stored=ok")
+	c.Flags().StringArrayVar(rules, "map", nil, "map the file's fields and words to their meanings, such as bucket=key,status:stored=ok")
 }
 
 // add defines the flags that decide the verdict. The command report has them too, so that it can follow the advice of check.
 func (f *checkFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.model, "model", "", "what the history must behave like (default: that of the run, or what its functions show)")
-	c.Flags().StringVar(&f.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil "+
-		"if absent (default: empty or 0; if the verdict depends on another value, it is UNKNOWN)")
+	c.Flags().StringVar(&f.model, "model", "", "consistency model (default: the run's, or inferred from the operations)")
+	c.Flags().StringVar(&f.initial, "initial", "", "initial value of each register or counter (nil if absent), or a bank's total "+
+		"(default: empty or 0; a verdict that depends on another value is UNKNOWN)")
 	c.Flags().StringVar(&f.level, "level", "",
-		"isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
+		"isolation level required of transactions, such as snapshot-isolation (default: the run's, or strict-serializable)")
 	c.Flags().StringVar(&f.assume, "assume", "",
-		"how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
-	c.Flags().StringVar(&f.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
+		"how to read an ambiguous file, such as time-order; if the verdict depends on it, the output lists the choices")
+	c.Flags().StringVar(&f.ignore, "ignore", "", "no-op operations to skip, such as refresh")
 	addMapFlag(c, &f.mapping)
 	c.Flags().StringVar(&f.memory, "memory", "",
-		"most memory for reading and searching, if the machine leaves that much (default: what it leaves, and 1GiB for the search)")
-	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "longest time for the search")
+		"memory limit for reading and searching, capped at what is available (default: all available memory, 1GiB for the search)")
+	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "time limit for the search")
 }
 
 // memoryBytes returns 0 without --memory.
@@ -229,7 +243,7 @@ func (f *checkFlags) memoryBytes() (int64, error) {
 		return 0, usage("--memory %q is not a size such as 4GiB", f.memory)
 	}
 	if bytes < units.MiB {
-		return 0, usage("--memory %q is less than 1MiB; give it with its unit, such as 4GiB", f.memory)
+		return 0, usage("--memory %q is less than 1MiB; include a unit, such as 4GiB", f.memory)
 	}
 	return bytes, nil
 }

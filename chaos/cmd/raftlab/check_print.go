@@ -34,6 +34,10 @@ func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) e
 		if check.Verdict != chaos.Pass && check.CheckedBy != "" { // the reason of a PASS has it already
 			check.Reason += "; " + check.CheckedBy
 		}
+		if check.Verdict == chaos.Nothing {
+			check.Verdict = "-"
+			check.Reason = "not covered: " + check.Reason
+		}
 		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
 	}
 	if result.Isolation != nil {
@@ -85,7 +89,7 @@ func printMapping(stdout io.Writer, result judge.Result) {
 	if m == nil {
 		return
 	}
-	printList(stdout, "form", []string{m.Form + "; --map corrects a field or a word"})
+	printList(stdout, "form", []string{m.Form + "; use --map to correct a field or word"})
 	printList(stdout, "fields", m.Fields)
 	printList(stdout, "words", m.Words)
 }
@@ -125,5 +129,5 @@ func (f *checkFlags) printHowToDraw(stdout io.Writer, result judge.Result, paths
 	for _, word := range slices.Concat(paths, options) {
 		command += " " + humanize.Quoted(word)
 	}
-	fmt.Fprintf(stdout, "draw it with: %s\n", humanize.Printable(command))
+	fmt.Fprintf(stdout, "visualize: %s\n", humanize.Printable(command))
 }

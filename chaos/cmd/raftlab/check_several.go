@@ -98,7 +98,7 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 	for _, path := range withoutRepeats(paths) {
 		if hasRuns && isSummary(path) {
 			all.LeftOut = append(all.LeftOut, path)
-			fmt.Fprintf(console, "%-11s  %s: it is no run\n", "left out", humanize.Printable(path))
+			fmt.Fprintf(console, "%-11s  %s: not a run\n", "skipped", humanize.Printable(path))
 			continue
 		}
 
@@ -138,13 +138,13 @@ func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (resul
 	switch {
 	case isSimulated:
 		result.Verdict = simulated.Verdict
-		result.Reason = "the verdict of the simulator, which was not run again: " + simulated.Reason
+		result.Reason = "the simulator's saved verdict (not rerun): " + simulated.Reason
 	case err == nil:
 		result, err = judged(ctx, []string{path}, o)
 	case unreadable == nil:
 		err = nil
 		result.Verdict = hunted.Verdict
-		result.Reason = "the verdict of this hunt, which was not judged again; see " + filepath.Join(path, summary.PageFile)
+		result.Reason = "the hunt's saved verdict (not rechecked); see " + filepath.Join(path, summary.PageFile)
 	}
 
 	if err != nil {

@@ -23,17 +23,19 @@ func cleanCommand(stdout io.Writer) *cobra.Command {
 	var out, run, backend, namespace, powerOn string
 	c := &cobra.Command{
 		Use:   "clean",
-		Short: "Remove containers, networks, volumes, images and temporary files of killed runs",
-		Long: `Removes the containers, networks, volumes, images and temporary files of killed runs. Every new run also removes them before
-it starts. Clean also empties ~/.cache/raftlab, and removes the images of the lab that no run has used for an hour.
+		Short: "Clean up after killed runs",
+		Long: `Removes the containers, networks, volumes, images and temporary files that killed runs left behind, as every new run does on
+startup. It also empties ~/.cache/raftlab and removes lab images that no run has used for an hour.
 
-If a killed run has tested a compose project that was running already, clean heals the faults, and the project continues to run.
-With --backend kubernetes, clean heals the pods that killed runs have tested.
+If a killed run was testing your running compose project, clean heals its faults and leaves the project running. With --backend
+kubernetes, it heals the pods that killed runs were testing.
 
-Clean does not touch active runs, nor runs of other machines that use the same container engine. If a run of another machine has
-ended, name it with --run.
+Active runs are left alone, as are runs from other machines that share the Docker daemon. To clean up one of those after it has ended,
+name it with --run.
 
-If Docker does not answer, clean cannot heal faults in containers, and the exit code is 3.`,
+Exits with 3 if Docker is unreachable and faults in containers can't be healed.`,
+		Example: `  raftlab clean
+  raftlab clean --backend kubernetes --namespace test`,
 		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), launch.RemovalTimeout)
@@ -68,14 +70,14 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 		},
 	}
 
-	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
+	c.Flags().StringVar(&out, "out", "runs", "parent directory of the runs")
 	c.Flags().StringVar(&run, "run", "",
-		"name or directory of a run that has ended: heal its faults and remove its containers; refused if its process runs on this machine")
-	c.Flags().StringVar(&backend, "backend", "", "kubernetes: heal the pods that killed runs have used, and do not clean up this machine")
+		"heal and remove only this run, given by name or directory; refused while its process is running on this machine")
+	c.Flags().StringVar(&backend, "backend", "", "set to kubernetes to heal pods instead of cleaning up this machine")
 	c.Flags().StringVar(&namespace, "namespace", "",
-		"with --backend kubernetes: namespace of the pods (default: that of the current context of kubectl)")
+		"with --backend kubernetes: the pods' namespace (default: from kubectl's current context)")
 	c.Flags().StringVar(&powerOn, "power-on", "",
-		"with --backend kubernetes: shell command that turns on a Kubernetes node; raftlab appends the name of the node")
+		"with --backend kubernetes: shell command that powers on a Kubernetes node; the node name is appended")
 	return c
 }
 
@@ -112,7 +114,7 @@ func clean(ctx context.Context, stdout io.Writer, out string) error {
 		fmt.Fprintln(stdout, "containers not removed:", run)
 	}
 	if err == nil && open > 0 {
-		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run %s clean again",
+		err = fmt.Errorf("%s in containers could not be healed, because Docker is unreachable; start Docker and run %s clean again",
 			humanize.Count(open, "fault"), ownname.Command())
 	}
 	return errors.Join(manually, err)

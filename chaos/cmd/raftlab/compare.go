@@ -100,7 +100,7 @@ func (t tries) compareWith(ctx context.Context, original, other *launch.Plan, na
 	}
 	ofOther = concluded(ofOther)
 	if len(ofOther.With(chaos.Environment)) == t.count {
-		fmt.Fprintf(stdout, "%s could not be executed, so there is nothing to compare\n", name)
+		fmt.Fprintf(stdout, "%s could not be run, so there is nothing to compare\n", name)
 		return ended(ctx, chaos.Environment)
 	}
 
@@ -110,14 +110,13 @@ func (t tries) compareWith(ctx context.Context, original, other *launch.Plan, na
 
 	changedInPlace := original.SameFolder(other)
 	if changedInPlace {
-		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with, and a PASS may be luck; "+
-			ownname.Command()+" hunt tries more")
+		fmt.Fprintln(stdout, "the run's own project was changed, so there is no original to compare with and a PASS may be luck; "+huntsFurther())
 	}
 	if changedInPlace || ctx.Err() != nil || t.untilFail && failed > 0 {
 		return ended(ctx, worst)
 	}
 
-	fmt.Fprintln(stdout, "the original system follows, to show how often these faults make it fail; Ctrl-C skips this")
+	fmt.Fprintln(stdout, "now running the original system to see how often these faults make it fail; press Ctrl-C to skip")
 	t.untilFail = false
 	ofOriginal, err := t.of(ctx, original, ", "+originalName)
 	if err != nil {
@@ -135,20 +134,22 @@ func (t tries) compareWith(ctx context.Context, original, other *launch.Plan, na
 
 	isUndecided := func(row batch.Row) bool { return !swarm.Partly(row.Result) }
 	if worst != chaos.Fail && len(ofOriginal.With(chaos.Fail)) == 0 && ctx.Err() == nil {
-		advice := "; give a larger --count"
+		advice := "; increase --count"
 		if original.Virtual() {
-			advice = "; a seed repeats only with the programs of the run"
+			advice = "; a seed reproduces only with the run's own binaries"
 		}
 		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
 		worst = verdict.Worst(worst, chaos.Unknown)
 	} else if worst == chaos.Unknown && !slices.ContainsFunc(ofOther.With(chaos.Unknown), isUndecided) {
-		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault is not verified. "+
-			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. "+ownname.Command()+" hunt tries more")
+		fmt.Fprintln(stdout, "the other system's replies passed every check, but a fault was not verified. "+
+			"A fix can cause this: if every write\nis synced, a power cut has little to destroy; "+huntsFurther())
 	} else if worst == chaos.Pass && other.Virtual() {
-		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; "+ownname.Command()+" hunt tries more")
+		fmt.Fprintln(stdout, "a different binary runs the same seed differently, so this PASS is only one sample; "+huntsFurther())
 	}
 	return ended(ctx, worst)
 }
+
+func huntsFurther() string { return "use " + ownname.Command() + " hunt for a wider search" }
 
 // concluded leaves out a try that an interrupt has ended before it failed.
 func concluded(table batch.Table) batch.Table {

@@ -20,10 +20,11 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 	var image, out string
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check whether this machine can run tests, and say what to fix",
-		Long: "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. " +
-			"An installed raftlab first builds the image that it carries. The exit code is 3 if nodes cannot run in containers.",
-		Args: noWords,
+		Short: "Check that this machine can run tests, and suggest fixes",
+		Long: `Checks Docker, the kernel, Go, memory and disk space, and shows how each affects a run. An installed raftlab first builds the
+node image from its embedded binaries. Exits with 3 if nodes can't run in containers.`,
+		Example: `  raftlab doctor`,
+		Args:    noWords,
 		RunE: func(*cobra.Command, []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // with the build of an image
 			defer cancel()
@@ -44,8 +45,8 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&image, "image", launch.NodeImage, "image of a node")
-	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
+	c.Flags().StringVar(&image, "image", launch.NodeImage, "node image")
+	c.Flags().StringVar(&out, "out", "runs", "parent directory of the runs")
 	return c
 }
 
@@ -53,5 +54,5 @@ func withoutContainers() string {
 	if launch.HasProcesses {
 		return "To run them as local processes, use `" + ownname.Command() + " run --backend process`."
 	}
-	return "Local processes need Linux, so fix the container engine first."
+	return "Local processes need Linux, so fix Docker first."
 }

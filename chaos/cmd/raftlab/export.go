@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness/workload"
@@ -22,18 +23,19 @@ func exportCommand(stdout io.Writer) *cobra.Command {
 	var rules []string
 	c := &cobra.Command{
 		Use:   "export [RUN] --edn",
-		Short: "Write the history of a run in Jepsen's format, for other checkers",
-		Long: `Prints the history of a run directory (default: runs/latest), or a history.jsonl, as Jepsen's history.edn. The history of another tool
-keeps its functions and values. For a run:
+		Short: "Export a history in Jepsen's format, for other checkers",
+		Long: `Prints the history of a run (default: runs/latest) or a history.jsonl in the format of Jepsen's history.edn. A history from
+another tool keeps its operations and values. A run is translated as follows:
 
-  values          tuples of jepsen.independent: [key value]; with --key only the values, for the cas-register of Knossos
+  values          jepsen.independent tuples, [key value]; with --key, bare values for Knossos's cas-register
   delete          a write of nil
-  a refused cas   :fail with the error :refused
-  faults          operations of :nemesis
+  a rejected cas  :fail with the error :refused
+  faults          :nemesis operations
   transactions    :txn with :append, :w and :r, for Elle
 
-If the history is cut off, or has changed since the run, export still prints it, and ends with exit code 2.`,
-		Args: atMostOne,
+If the history is truncated or has changed since the run, export still prints it but exits with 2.`,
+		Example: `  raftlab export runs/latest --edn > history.edn`,
+		Args:    atMostOne,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if !edn {
 				return usage("export needs a format: --edn")
@@ -45,7 +47,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 
 			var windows []linearizability.Window
 			for _, f := range run.Faults {
-				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, f.Name()), From: f.From, To: f.To})
+				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, humanize.Fault(f.Name())), From: f.From, To: f.To})
 			}
 			if !slices.ContainsFunc(run.History.Operations, func(op linearizability.Operation) bool { return key == "" || op.Key == key }) {
 				return usage("--key %q: the history has no operation on this key", key)
@@ -61,7 +63,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 		},
 	}
 
-	c.Flags().BoolVar(&edn, "edn", false, "Jepsen's EDN")
+	c.Flags().BoolVar(&edn, "edn", false, "write Jepsen's EDN format")
 	c.Flags().StringVar(&key, "key", "", "export only the operations on this key, with plain values instead of [key value] tuples")
 	addMapFlag(c, &rules)
 	return c
@@ -71,7 +73,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 func exported(args []string, key string, o judge.Options, stdout io.Writer) (run report.Run, written bool, err error) {
 	if len(args) == 0 || !foreign(args) {
 		if o.Map != "" {
-			return run, false, usage("--map is only for the file of another tool")
+			return run, false, usage("--map applies only to histories from other tools")
 		}
 		run, err = recorded(args)
 		return run, false, err
@@ -86,7 +88,7 @@ func exported(args []string, key string, o judge.Options, stdout io.Writer) (run
 			return run, false, usage("export: %w", err)
 		}
 		if history.Other.Torn != "" {
-			err = incomplete("the history is cut off: " + history.Other.Torn)
+			err = incomplete("the history is truncated: " + history.Other.Torn)
 		}
 		return run, true, err
 	}

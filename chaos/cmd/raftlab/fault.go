@@ -20,24 +20,27 @@ func faultCommand(stdout io.Writer) *cobra.Command {
 	var project, out, tokenFile string
 	c := &cobra.Command{
 		Use:   "fault FAULT TARGET [FROM] [NAME=VALUE...] | add | remove [NODE] | heal | status",
-		Short: "Inject single faults into a cluster that docker compose runs",
-		Long: `Finds the nodes that docker compose runs (make up), and injects a fault that lasts until heal:
+		Short: "Inject faults by hand into a running compose cluster",
+		Long: `Finds the nodes of a running compose project (such as the one from make up) and injects a fault that lasts until you heal it:
 
-  partition n1 n2,n3              drop all packets between n1 and the nodes n2 and n3; partition n1 isolates n1 from everything else in the project
-  kill leader                     end the process with SIGKILL; heal starts it again
-  pause n2,n3                     stop the processes; heal continues them
-  delay db1 'etcd*' port=2379     delay the packets between db1 and the services etcd1, etcd2, ... from or to this port
-  reset db1 from=clients          reset the connections of clients outside of the project
-  dns app name=db1 answer=late    delay the answers of name servers about db1
-  add                             start an empty raftd node, such as lab1, and wait until it is a voter
-  remove lab1                     remove a member that add has created; your own nodes stay members, and keep their data
-  heal                            heal all faults that this command has injected, and say what they did
-  status                          show the nodes, the faults and what they have done so far
+  partition n1 n2,n3              drop all packets between n1 and n2, n3; partition n1 isolates n1 from the rest of the project
+  kill leader                     kill the process with SIGKILL; heal restarts it
+  pause n2,n3                     pause the processes; heal resumes them
+  delay db1 'etcd*' port=2379     delay packets on this port between db1 and the services etcd1, etcd2, ...
+  reset db1 from=clients          reset connections from clients outside the project
+  dns app name=db1 answer=late    delay DNS replies for db1
+  add                             start an empty raftd node, such as lab1, and wait until it's a voter
+  remove lab1                     remove a member that add created; your own nodes keep their membership and data
+  heal                            heal every fault injected by this command, and report its effect
+  status                          show the nodes, the active faults and their effects so far
 
-Faults: ` + strings.Join(manual.Verbs(), ", ") + `. raftlab list FAULT shows the parameters.
+Fault types: ` + strings.Join(manual.Verbs(), ", ") + `. raftlab list FAULT shows a type's parameters.
 
-A target can also be a service that is not a node, such as coordinator or etcd*: raftlab fault partition db1 'etcd*' --project mydb.
-The faults are listed in runs/by-hand. raftlab clean heals them too.`,
+A target can also be a non-node service, such as coordinator or etcd*. Active faults are recorded in runs/by-hand, and raftlab clean also
+heals them.`,
+		Example: `  raftlab fault partition leader
+  raftlab fault partition db1 'etcd*' --project mydb
+  raftlab fault heal`,
 		Args:              checkFaultArgs,
 		ValidArgsFunction: words(append(manual.Verbs(), "add", "remove", "heal", "status")...),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -77,9 +80,9 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 
 	c.Flags().StringVar(&project, "project", "",
 		"compose project (default: the project that runs raftd, if there is only one)")
-	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
+	c.Flags().StringVar(&out, "out", "runs", "parent directory of the runs")
 	c.Flags().StringVar(&tokenFile, "token-file", "",
-		"file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
+		"file containing the raftd auth token (default: $RAFTLAB_TOKEN)")
 	return c
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -24,23 +23,22 @@ import (
 // commandGroups is the order of the commands in the help. A command that is not listed is a tool.
 var commandGroups = []struct{ title, names string }{
 	{"Test a system", "run init hunt list doctor"},
-	{"Study a result", "report check replay shrink serve export"},
+	{"Inspect results", "report check replay shrink serve export"},
 	{toolsTitle, ""},
 	{"Test raftd and the lab itself", "sim bugs reproduce"},
 }
 
 const toolsTitle = "Tools"
 
-const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testing lab for it and for your own systems. raftlab is the lab: it starts
-a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
+const rootAbout = `raftlab starts a system, injects kills, pauses and network partitions, and checks that it stays linearizable and recovers.`
 
 // rootExamples begins with the uses of raftd, goes on with the user's own store, and ends with any other project.
 const rootExamples = `  docker compose up -d               # in a clone: start five raftd nodes
-  raftlab run --project raftlab      # check that cluster under faults
-  make chaos                         # test new clusters under many faults
-  make chaos BACKEND=docker          # in CI; then collect runs/junit.xml
+  raftlab run --project raftlab      # test that cluster under faults
+  make chaos                         # run the full chaos suite
+  make chaos BACKEND=docker          # in CI: writes runs/junit.xml
   curl -X PUT localhost:8000/k -d 1  # write a key to the running cluster
-  raftlab init                       # your own store: write its client
+  raftlab init                       # your own store: set up its client
   raftlab hunt . --backend virtual   # then search for bugs in its Raft
   raftlab hunt .                     # any other compose project`
 
@@ -48,21 +46,26 @@ const rootExamples = `  docker compose up -d               # in a clone: start f
 // value of --help is true (Command.execute).
 func addHelpFlags(root *cobra.Command) {
 	var asked bool
-	root.PersistentFlags().BoolVarP(&asked, "help", "h", false, "print the help")
-	root.PersistentFlags().BoolVar(&asked, "help-all", false, "print the help, with all commands and flags")
+	root.PersistentFlags().BoolVarP(&asked, "help", "h", false, "show help")
+	root.PersistentFlags().BoolVar(&asked, "help-all", false, "show help for all commands and flags")
 }
 
 // topics are `raftlab help client` and the like. Cobra treats a command that cannot run as a topic.
 func topics() []*cobra.Command {
-	topic := func(name, about, page string, aliases ...string) *cobra.Command {
+	topic := func(name, about string, text func() string, aliases ...string) *cobra.Command {
 		c := &cobra.Command{Use: name, Short: about, Aliases: aliases}
-		c.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), page) })
+		c.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), text()) })
 		return c
 	}
+	page := func(markdown string) func() string {
+		return func() string { return plainText(markdown) }
+	}
+
 	return []*cobra.Command{
-		topic("applications", "How to test the services of any compose project, with or without a load", harness.ApplicationManual),
-		topic("client", "How to describe an HTTP API, or write a client program", harness.ClientManual),
-		topic("schedule", "How to write down which faults a run injects, and when", harness.ScheduleManual, "schedules"),
+		topic("applications", "Testing any compose project, with or without a load", page(harness.ApplicationManual)),
+		topic("client", "Describing an HTTP API or writing a client", page(harness.ClientManual)),
+		topic("histories", "The models and --map rules of raftlab check", historiesHelp, "history", "models"),
+		topic("schedule", "Writing a fault schedule", page(harness.ScheduleManual), "schedules"),
 	}
 }
 
@@ -76,7 +79,7 @@ func printHelp(c *cobra.Command, sections ...launch.Section) {
 	}
 
 	out := c.OutOrStdout()
-	printHead(c, rewrap(strings.TrimSpace(cmp.Or(c.Long, c.Short))))
+	printHead(c, rewrap(strings.TrimSpace(c.Long)))
 	if !c.HasParent() {
 		printGroups(c, commandNames(c), humanize.LineMax)
 	} else if c.HasAvailableSubCommands() {
@@ -117,17 +120,22 @@ type bareSwitch struct{ pflag.Value }
 
 func (bareSwitch) Type() string { return "boolfunc" }
 
-// printHead prints what a command does, its usage and its examples.
+// printHead prints a command's one-line summary, its examples, its description and its usage.
 func printHead(c *cobra.Command, about string) {
+	out := c.OutOrStdout()
+	fmt.Fprintln(out, c.Short)
+	if c.Example != "" {
+		fmt.Fprintf(out, "\nExamples:\n%s\n", asTyped(c.Example))
+	}
+	if about != "" {
+		fmt.Fprintf(out, "\n%s\n", about)
+	}
+
 	line := c.UseLine()
 	if c.HasAvailableSubCommands() {
 		line = c.CommandPath() + " COMMAND"
 	}
-
-	fmt.Fprintf(c.OutOrStdout(), "%s\n\nUsage:\n%s\n", about, asTyped("  "+line))
-	if c.Example != "" {
-		fmt.Fprintf(c.OutOrStdout(), "\nExamples:\n%s\n", asTyped(c.Example))
-	}
+	fmt.Fprintf(out, "\nUsage:\n%s\n", asTyped("  "+line))
 }
 
 // exampleStart matches the program of an example. The examples name it as it is in PATH, because the man pages have them too.
@@ -153,10 +161,10 @@ func typedPath(c *cobra.Command) string {
 }
 
 func printFurtherHelp(out io.Writer) {
-	fmt.Fprintln(out, ownname.Command()+" help COMMAND explains a command. Guides: "+ownname.Command()+" help applications,")
-	fmt.Fprintln(out, ownname.Command()+" help schedule, and "+ownname.Command()+" help client for the client of a cluster.")
+	fmt.Fprintln(out, ownname.Command()+" help COMMAND describes a command.")
+	fmt.Fprintln(out, ownname.Command()+" help TOPIC prints a guide: applications, client, histories, schedule.")
 	if page := installedManual(); page != "" {
-		fmt.Fprintln(out, "The manual begins in "+page)
+		fmt.Fprintln(out, "Manual: "+page)
 	}
 }
 
@@ -170,10 +178,10 @@ func refuseUnknownTopics(root *cobra.Command) {
 		}
 		others := ownname.Command() + " help lists the commands and topics"
 		if page := installedManual(); page != "" {
-			others += ", and the manual begins in " + page
+			others += ", and the manual is at " + page
 		}
-		known := append(commandNames(root), "applications", "client", "schedule")
-		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], known, others))
+		known := append(commandNames(root), "applications", "client", "histories", "schedule")
+		return usage("unknown help topic %q; %s", args[0], suggest.Hint(args[0], known, others))
 	}
 }
 
@@ -210,6 +218,49 @@ func rewrap(text string) string {
 		columns := tableRow.FindStringSubmatch(row)
 		return hanging(columns[1], columns[2], humanize.LineMax)
 	})
+}
+
+// These match the Markdown that the manual uses.
+var (
+	codeFence = regexp.MustCompile("(?m)^ *```.*\n")
+	codeLine  = regexp.MustCompile(`(?m)^.`)
+	// inlineMarkup captures the text of a link or of italics. It also matches the marks of bold text, and comments.
+	inlineMarkup = regexp.MustCompile(`!?\[([^\]]+)\]\([^)]+\)|\*\*|\B\*([a-z][a-z ]+)\*\B|<!--.*-->\n\n`)
+	// textBlock matches a heading, a table, a paragraph or a list item.
+	textBlock = regexp.MustCompile(`(?m)^\S.*(\n[^-\d\n].*)*`)
+)
+
+// plainText renders a page of the manual for a terminal.
+func plainText(markdown string) string {
+	var text strings.Builder
+	for i, part := range codeFence.Split(markdown, -1) {
+		isCode := i%2 == 1
+		if isCode {
+			text.WriteString(codeLine.ReplaceAllString(part, "    $0"))
+		} else {
+			text.WriteString(textBlock.ReplaceAllStringFunc(inlineMarkup.ReplaceAllString(part, "$1$2"), plainBlock))
+		}
+	}
+	return text.String()
+}
+
+func plainBlock(block string) string {
+	switch {
+	case strings.HasPrefix(block, "#"):
+		return strings.ToUpper(strings.TrimLeft(block, "# "))
+	case strings.HasPrefix(block, "- "):
+		return hanging("- ", block[len("- "):], humanize.LineMax)
+	case !strings.HasPrefix(block, "| "):
+		return hanging("", block, humanize.LineMax)
+	}
+
+	lines := strings.Split(strings.NewReplacer("`", "", `\*`, "*", `\<`, "<").Replace(block), "\n")
+	lines[1] = strings.ToUpper(lines[0]) // the header replaces the rule below it
+	var rows [][]string
+	for _, line := range lines[1:] {
+		rows = append(rows, strings.Split(strings.Trim(line, "|"), " | "))
+	}
+	return strings.TrimSuffix(humanize.Table(rows), "\n")
 }
 
 // hanging returns the label, and the text wrapped to the right of it.

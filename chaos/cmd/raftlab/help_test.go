@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
@@ -30,6 +31,97 @@ func outputOf(t *testing.T, args ...string) string {
 func helpOf(t *testing.T, command ...string) string {
 	t.Helper()
 	return outputOf(t, append(command, "--help-all")...)
+}
+
+// allCommands returns the words of each visible command, beginning with none for raftlab itself.
+func allCommands(parent *cobra.Command) [][]string {
+	all := [][]string{strings.Fields(parent.CommandPath())[1:]}
+	for _, c := range parent.Commands() {
+		if c.IsAvailableCommand() {
+			all = append(all, allCommands(c)...)
+		}
+	}
+	return all
+}
+
+func TestEveryHelpBeginsWithAOneLineSummaryAndAnExample(t *testing.T) {
+	t.Parallel()
+	for _, words := range allCommands(command(io.Discard, io.Discard)) {
+		path := strings.Join(append([]string{"raftlab"}, words...), " ")
+		head := regexp.MustCompile(`\A[A-Z].{0,79}\n\nExamples:\n(  .*\n)*?  ` + path + `\b`)
+
+		for _, flag := range []string{"--help", "--help-all"} {
+			help := outputOf(t, append(words, flag)...)
+			if !head.MatchString(help) {
+				t.Errorf("%s %s begins with:\n%.300s", path, flag, help)
+			}
+		}
+	}
+}
+
+func TestEachExampleUsesFlagsThatItsCommandHas(t *testing.T) {
+	t.Parallel()
+	root := command(io.Discard, io.Discard)
+	for _, words := range allCommands(root) {
+		c, _, _ := root.Find(words)
+		for _, example := range regexp.MustCompile(`(?m)^  raftlab (.*?)( -- | #|$)`).FindAllStringSubmatch(c.Example, -1) {
+			used, _, _ := root.Find(strings.Fields(example[1]))
+			for _, flag := range regexp.MustCompile(` --([a-z-]+)`).FindAllStringSubmatch(example[1], -1) {
+				if used.Flags().Lookup(flag[1]) == nil {
+					t.Errorf("the example raftlab %s has the unknown flag --%s", example[1], flag[1])
+				}
+			}
+		}
+	}
+}
+
+func TestNoHelpTopicPrintsMarkdown(t *testing.T) {
+	t.Parallel()
+	markdown := regexp.MustCompile("(?m)^#.*|^\\|.*|.*(```|\\]\\(|\\*\\*|<!--).*")
+	for _, topic := range topics() {
+		line := markdown.FindString(outputOf(t, "help", topic.Name()))
+		if line != "" {
+			t.Errorf("raftlab help %s prints: %s", topic.Name(), line)
+		}
+	}
+}
+
+func TestAPageKeepsItsTextAndItsCodeOnATerminal(t *testing.T) {
+	const page = "## Title\n\nSee **the**\n[guide](guide.md#top).\n\n- one\n- two\n\n```sh\n# [a](b) **c**\n```\n\n" +
+		"| line | meaning |\n|---|---|\n| `db\\*` | a pattern |\n"
+	const want = "TITLE\n\nSee the guide.\n\n- one\n- two\n\n    # [a](b) **c**\n\nLINE   MEANING\ndb*    a pattern\n"
+	got := plainText(page)
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestTheMeaningsForMapAreInATopicAndNotBeforeTheFlagsOfCheck(t *testing.T) {
+	const meaning = "store-revision"
+	topic := outputOf(t, "help", "histories")
+	if !strings.Contains(topic, meaning) || !strings.Contains(topic, "eventual-registers") {
+		t.Errorf("raftlab help histories lacks the meanings or the models:\n%s", topic)
+	}
+	if help := helpOf(t, "check"); strings.Contains(help, meaning) || !strings.Contains(help, "help histories") {
+		t.Errorf("raftlab check --help-all must only point to the topic:\n%s", help)
+	}
+}
+
+func TestKillIsNeverPrintedAsCrash(t *testing.T) {
+	t.Parallel()
+	saved := scheduleFile(t, "needs crash\nat 1s crash leader for 2s")
+	for what, printed := range map[string]string{
+		"a scenario":       planned(t, "run", "default"),
+		"a saved schedule": planned(t, "run", "--schedule", saved),
+		"the list":         outputOf(t, "list"),
+	} {
+		if regexp.MustCompile(`\scrash[\s,]`).MatchString(printed) || !regexp.MustCompile(`\skill[\s,]`).MatchString(printed) {
+			t.Errorf("%s prints:\n%s", what, printed)
+		}
+	}
+	if outputOf(t, "list", "crash") != outputOf(t, "list", "kill") {
+		t.Error("raftlab list crash must describe kill")
+	}
 }
 
 func TestEachShortHelpFitsOnOneScreenAndBeginsWithItsMainUse(t *testing.T) {
@@ -129,7 +221,7 @@ func TestWhatTheShortHelpOmitsIsInTheWholeHelpTheCompletionAndTheManPages(t *tes
 
 func TestTheHelpBeginsWithExamplesAndListsEachCommandOnce(t *testing.T) {
 	help := helpOf(t)
-	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  run .*\n  init .*\n  hunt .*Study a result:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
+	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  run .*\n  init .*\n  hunt .*Inspect results:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
 		t.Errorf("want examples, and then the groups, with run, init and hunt first:\n%s", help)
 	}
 	for _, name := range commandNames(command(io.Discard, io.Discard)) {
@@ -171,7 +263,7 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := outputOf(t, "help", "client"); got != string(page) {
+	if got := outputOf(t, "help", "client"); got != plainText(string(page)) {
 		t.Errorf("raftlab help client does not print client.md, but\n%.300s", got)
 	}
 }
@@ -180,14 +272,14 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 func TestHelpApplicationsShowsALoadAndInvariants(t *testing.T) {
 	help := outputOf(t, "help", "applications")
 	for _, field := range []string{"load", "always", "eventually"} {
-		if !strings.Contains(help, "\n  "+field+":") {
+		if !strings.Contains(help, "\n      "+field+":") {
 			t.Errorf("raftlab help applications has no example of the field %s", field)
 		}
 	}
 }
 
 func TestHelpSaysThatATopicIsNotKnown(t *testing.T) {
-	for topic, want := range map[string]string{"virtual": `there is no help on "virtual"; raftlab help lists`, "clint": "did you mean client?"} {
+	for topic, want := range map[string]string{"virtual": `unknown help topic "virtual"; raftlab help lists`, "clint": "did you mean client?"} {
 		if got := call(t, "help", topic); got.code != verdict.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
 			t.Errorf("raftlab help %s: exit code %d, want %d and %q: %s%.100s", topic, got.code, verdict.ExitUsage, want, got.stderr, got.stdout)
 		}

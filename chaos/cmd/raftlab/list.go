@@ -49,15 +49,15 @@ func (c catalog) subjectOf(row []string) string {
 func catalogs() ([]catalog, error) {
 	faults := [][]string{{"FAULT", "WHAT IT DOES", "PARAMETERS"}}
 	for _, f := range fault.Types() {
-		faults = append(faults, []string{string(f.Kind), f.Does, parameters(f)})
+		faults = append(faults, []string{humanize.Fault(string(f.Kind)), f.Does, parameters(f)})
 	}
 
-	hunted := [][]string{{"FAULT", "WHERE", "WHAT HAPPENS IN THE HUNT OF AN APPLICATION"}}
+	hunted := [][]string{{"FAULT", "WHERE", "WHAT HAPPENS IN AN APPLICATION HUNT"}}
 	for _, f := range applist.Faults {
 		hunted = append(hunted, []string{f.Name, f.Where, f.What})
 	}
 
-	workloads := [][]string{{"WORKLOAD", "WHAT CLIENTS DO", "FUNCTIONS"}}
+	workloads := [][]string{{"WORKLOAD", "WHAT CLIENTS DO", "OPERATIONS"}}
 	for _, name := range launch.WorkloadNames() {
 		w, _ := workload.Find(name) // the name is known
 		workloads = append(workloads, []string{w.Name, w.About, strings.Trim(fmt.Sprint(w.Functions), "[]")})
@@ -77,10 +77,10 @@ func catalogs() ([]catalog, error) {
 	return []catalog{
 		{"scenarios", ownname.Command() + " run NAME", scenarioRows()},
 		{"faults", ownname.Command() + " run --faults NAME,NAME", faults},
-		{"application", "the faults in the hunt of an application: --faults NAME,NAME of hunt or run", hunted},
+		{"application", "faults for applications: hunt or run with --faults NAME,NAME", hunted},
 		{"workloads", ownname.Command() + " run --workload NAME", workloads},
 		{"systems", ownname.Command() + " run --system NAME, or your own system: " + ownname.Command() + " init", systems},
-		{bugsList, "planted bugs of raftd: " + ownname.Command() + " run --mutant NAME", planted},
+		{bugsList, "planted bugs in raftd: " + ownname.Command() + " run --mutant NAME", planted},
 	}, nil
 }
 
@@ -106,12 +106,15 @@ func listCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list [NAME...]",
 		Short: "List scenarios, faults, workloads, systems and planted bugs",
-		Long: `Prints the names of all scenarios, faults, workloads, systems and planted bugs. To read the descriptions of some names, give the
-names: raftlab list partition-leader delay. To read the descriptions of a whole list, give its name: raftlab list scenarios.
-It also explains the words of a finding, such as a symptom or the actions in its schedule: raftlab list no-commit mute:b,need:b.`,
+		Long: `Without arguments, prints only the names. Given a name or a whole list, it prints descriptions. It also explains the terms in a
+finding, such as its symptom or the actions in its schedule.`,
+		Example: `  raftlab list                          # all names
+  raftlab list scenarios                # describe a whole list
+  raftlab list partition-leader delay   # describe a scenario and a fault
+  raftlab list no-commit mute:b,need:b  # explain a symptom and a plan`,
 		RunE: func(_ *cobra.Command, names []string) error {
 			if len(names) == 1 && strings.TrimSuffix(names[0], "s") == "schedule" {
-				_, err := fmt.Fprint(stdout, harness.ScheduleManual)
+				_, err := fmt.Fprint(stdout, plainText(harness.ScheduleManual))
 				return err
 			}
 
@@ -135,7 +138,7 @@ func printNames(stdout io.Writer, lists []catalog) error {
 	}
 
 	_, err := fmt.Fprint(stdout, ownname.Command()+" list NAME describes a name, a subject or a whole list, and --all describes everything.\n"+
-		"The words of a finding are in the lists plan, symptoms, patterns, checks and promises.\n")
+		"For the terms in a finding, list plan, symptoms, patterns, checks or promises.\n")
 	return err
 }
 
@@ -164,8 +167,11 @@ func (c catalog) names() (text string) {
 // describe prints the rows of these names, subjects and lists, or all rows if `names` is empty.
 func describe(stdout io.Writer, lists []catalog, names []string) error {
 	names = splitSymptoms(names)
-	if i := slices.Index(names, "mutants"); i >= 0 { // the list of the values of --mutant
-		names[i] = bugsList
+	for i, name := range names {
+		names[i] = humanize.Fault(name)
+		if name == "mutants" { // the list of the values of --mutant
+			names[i] = bugsList
+		}
 	}
 	isAsked := func(name string) bool { return slices.Contains(names, name) }
 
@@ -226,7 +232,7 @@ func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 				advice = oneLine(err)
 			}
 			hint := suggest.Hint(name, suggestionsFor(name, known), advice)
-			return nil, usage("there is no %q; %s (other words: %s)", name, hint, glossaryPage)
+			return nil, usage("there is no %q; %s (for other terms, see %s)", name, hint, glossaryPage)
 		}
 		tables = append(tables, table)
 	}
@@ -268,9 +274,10 @@ func explained(f fault.Type) [][]string {
 
 func versionCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the commit and the Go version of this program",
-		Args:  noWords,
+		Use:     "version",
+		Short:   "Print the raftlab and Go versions",
+		Example: `  raftlab version`,
+		Args:    noWords,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprintln(stdout, version())
 			return err
@@ -289,12 +296,15 @@ func completion(root *cobra.Command) {
 	if err != nil {
 		return
 	}
-	c.Short = "Print a script for shell completion: source <(raftlab completion bash), or zsh, fish, powershell"
+	c.Short = "Print a completion script for bash, zsh, fish or powershell"
+	c.Long = ""
+	c.Example = "  raftlab completion bash > ~/.local/share/bash-completion/completions/raftlab"
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		return usage("shell %q is not supported; use bash, zsh, fish or powershell", strings.Join(args, " "))
 	}
 	for _, shell := range c.Commands() {
+		shell.Example = fmt.Sprintf("  raftlab completion %s > raftlab.%[1]s", shell.Name())
 		shell.Args = noWords // an error of noWords sets the exit code for wrong usage, but an error of cobra does not
 	}
 }

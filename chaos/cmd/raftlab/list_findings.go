@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/linearizability/transactions"
@@ -45,8 +46,8 @@ func planRows() [][]string {
 	add("+%s", chain.Additions)
 	add("+%s=VALUE", chain.Timings)
 	return append(rows,
-		[]string{"round", "ITEM,ITEM,…", "one pass through the plan of a chain"},
-		[]string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; the output calls it random faults"})
+		[]string{"round", "ITEM,ITEM,…", "one pass through a plan"},
+		[]string{"storm", "ACTION:NODE+at=TIME,…", "timed actions, so that faults and commands overlap; shown as random faults in the output"})
 }
 
 // explainedPlan returns a table with each word of each item, and then with the nodes.
@@ -84,7 +85,7 @@ func explainedPlan(text string) ([][]string, error) {
 
 // symptomRows says what results.md and checks.md say, which a test checks.
 var symptomRows = [][]string{
-	{"SYMPTOM", "OF THE CHECK", "THE RECORD SHOWS"},
+	{"SYMPTOM", "CHECK", "THE RUN SHOWS"},
 	{"stale-read", "linearizable", "a read missed a write that was not lost"},
 	{"stale-read-at-deposed-leader", "linearizable", "the leader of an old term missed a write of a later term"},
 	{"stale-read-at-new-leader", "linearizable", "a read around an election missed a write that the next leader had"},
@@ -169,12 +170,12 @@ func checkRows() [][]string {
 func promiseRows() [][]string {
 	const nodes = 3
 
-	rows := [][]string{{"PROMISE", "MEANING"}}
+	rows := [][]string{{"GUARANTEE", "MEANING"}}
 	for _, p := range promise.All {
 		var kinds []string
 		for _, kind := range fault.Kinds() {
 			if p.Covers(fault.Fault{Kind: kind, Target: fault.All}, nodes) {
-				kinds = append(kinds, string(kind))
+				kinds = append(kinds, humanize.Fault(string(kind)))
 			}
 		}
 
@@ -182,15 +183,15 @@ func promiseRows() [][]string {
 		meaning := "the system survives " + faults
 		switch {
 		case p.Extra:
-			meaning = "with --promised, the cluster also serves under " + faults
+			meaning = "with --promised, the cluster also stays available under " + faults
 		case p.Name == promise.PosixDisks:
 			meaning = "with --promised, a compose project also survives power-cut names=posix"
 		case p.Name == promise.Availability:
 			meaning = "a connected majority serves clients in time"
 		case p.Name == promise.Restarts:
-			meaning = "the system survives each fault that ends a process"
+			meaning = "the system survives every fault that kills a process"
 		case p.Name == promise.MajorityRestarts:
-			meaning = "the system survives restarts of several nodes, or of one while others lag or are cut off"
+			meaning = "the system survives restarts of several nodes, or of one while others lag or are isolated"
 		}
 		rows = append(rows, []string{p.Name, meaning})
 	}

@@ -119,7 +119,7 @@ func oneRun(c *cobra.Command, args []string) error {
 func command(stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "raftlab",
-		Short:         "Inject faults into a compose project, and check that it keeps its promises",
+		Short:         "A Raft key-value store in Go, and a Jepsen-style chaos testing lab",
 		Long:          rootAbout,
 		Example:       rootExamples,
 		SilenceUsage:  true,
@@ -132,7 +132,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 		},
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return notEmpty(c.Flags()) },
 		RunE: func(c *cobra.Command, _ []string) error {
-			return usage("give a command: %s; raftlab --help-all explains them", strings.Join(commandNames(c), ", "))
+			return usage("specify a command: %s; see raftlab --help-all", strings.Join(commandNames(c), ", "))
 		},
 	}
 
@@ -166,7 +166,7 @@ func within[T cmp.Ordered](flag string, value, least, most T) error {
 func notEmpty(flags *pflag.FlagSet) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		if f.Value.String() == "" && err == nil {
-			err = usage("--%s is empty; give it a value, or leave it out", f.Name)
+			err = usage("--%s is empty; give it a value or omit it", f.Name)
 		}
 	})
 	return err

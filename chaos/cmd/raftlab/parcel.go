@@ -20,7 +20,7 @@ import (
 func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result chaos.Result) {
 	err := p.KeepPrograms(result.Dir)
 	if err != nil {
-		fmt.Fprintln(stdout, indent+"the programs are not kept: "+oneLine(err))
+		fmt.Fprintln(stdout, indent+"could not save the binaries: "+oneLine(err))
 	}
 	symptoms := failure.Of(result)
 	if p.Folder() == nil || len(symptoms) == 0 {
@@ -32,7 +32,7 @@ func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result c
 	dir := filepath.Join(result.Dir, "finding")
 	pack := packer(ctx, p, p.Out)
 	if err := pack(&finding, dir); err != nil {
-		fmt.Fprintln(stdout, indent+"the finding has no folder to send: "+oneLine(err))
+		fmt.Fprintln(stdout, indent+"could not package the finding: "+oneLine(err))
 		return
 	}
 	fmt.Fprintln(stdout, "send    "+dir+"    # for a bug report")

@@ -95,14 +95,14 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 	var stopAt, converge time.Duration
 	c := &cobra.Command{
 		Use:   "replay RUN",
-		Short: "Repeat a run with the same faults, and count how often it fails",
-		Long: `Repeats RUN with the schedule that it executed (executed.txt), and the same backend, nodes and clients. It prints how many tries
-failed. The faults, their targets and the operations are the same each time, but not their exact times. A failure may therefore
-need several tries. A run with --backend virtual repeats exactly, so one try is enough.
+		Short: "Replay a run with the same faults, or test a fix against it",
+		Long: `Replays the schedule that RUN executed (executed.txt) with the same backend, nodes and clients, and reports how many tries failed.
+The faults, targets and operations are the same each time, but their exact timing isn't, so a failure may take several tries to
+reproduce. A run with --backend virtual replays exactly, so one try is enough.
 
-With --system, --binary or --image, it tests a fix; if you have changed the folder of RUN itself, give this folder. For the failed run
-of a cluster, it tries the schedules before and after shrinking with further seeds, and passes only if luck does not explain the result.
-For other runs, it tries the other system and then the original, and exits with the code of the other, or 2 if the original never failed.`,
+With --system, --binary or --image, replay tests a fix. If you changed RUN's project in place, pass that directory to --system. For a failed
+cluster run, it tries the original and shrunk schedules with more seeds, and passes only if luck can't explain the result. For other runs,
+it tries the new system and then the original, and exits with the new system's code, or with 2 if the original never failed.`,
 		Example: `  raftlab replay runs/latest-fail --count 10
   raftlab replay runs/latest-fail --system .    # is the bug gone?`,
 		Args: oneRun,
@@ -177,18 +177,18 @@ For other runs, it tries the other system and then the original, and exits with 
 	}
 
 	c.Flags().IntVar(&count, "count", 1,
-		fmt.Sprintf("number of tries; the test of a cluster's fix takes as many as it needs, up to %d", fixTriesMax))
-	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time in real time, in containers or as local processes")
+		fmt.Sprintf("number of tries; testing a cluster fix uses as many as it needs, up to %d", fixTriesMax))
+	c.Flags().BoolVar(&ordinary, "ordinary", false, "replay a virtual-time run in real time, in containers or local processes")
 	c.Flags().String("node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
-	c.Flags().String("node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
+	c.Flags().String("node-env", "", "in virtual time, set these environment `variables` on each node, such as LOG=debug")
 	c.Flags().DurationVar(&stopAt, "stop-at", 0,
-		"in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
-	c.Flags().DurationVar(&converge, "converge-within", 0, "time limit for a recovery (default: that of the run)")
-	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
-	c.Flags().String("binary", "", "compare with this program of a node")
-	c.Flags().String("image", "", "compare with this image of a node")
-	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first try that fails")
-	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
+		"in virtual time, stop this long after the cluster starts and dump each running node's stacks to its log")
+	c.Flags().DurationVar(&converge, "converge-within", 0, "recovery deadline (default: the run's)")
+	c.Flags().String("system", "", "compare with this system: a directory, a variant such as .:fixed, or a name from raftlab list systems")
+	c.Flags().String("binary", "", "compare with this node binary")
+	c.Flags().String("image", "", "compare with this node image")
+	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first failure")
+	c.Flags().StringVar(&out, "out", "runs", "output directory")
 	registerAgain(c.Flags())
 	return c
 }

@@ -12,7 +12,7 @@ import (
 
 // registerAgain adds these flags to a command. The help omits the rare ones, because an error asks for them.
 func registerAgain(flags *pflag.FlagSet) {
-	flags.String("project", "", "for a run that has tested a running compose project: its `name`, whose containers get the faults again")
+	flags.String("project", "", "`name` of the running compose project that the run tested, to inject the faults into it again")
 	for _, name := range append(launch.FreeTextFlags(), "selector") {
 		if flags.Lookup(name) == nil {
 			flags.String(name, "", "the value that the run had")
@@ -31,7 +31,7 @@ func (f *former) takeAgain(flags *pflag.FlagSet) (args, env string, err error) {
 		case stored == "":
 			return "", "", usage("the run had no --%s", name)
 		default:
-			return "", "", usage("the run has tested running containers; to inject its faults into them again, give --%s %s",
+			return "", "", usage("the run tested running containers; to inject its faults into them again, pass --%s %s",
 				name, humanize.Quoted(stored))
 		}
 	}
@@ -46,7 +46,7 @@ func (f *former) takeAgain(flags *pflag.FlagSet) (args, env string, err error) {
 		case name == "node-env":
 			env = rest
 		case rest != "":
-			return "", "", usage("--%s only gives back a secret, but the run had none in this flag", name)
+			return "", "", usage("--%s can only resupply a secret, and the run had none in this flag", name)
 		}
 	}
 	return args, env, nil

@@ -88,7 +88,7 @@ func (x *fixTest) withTests(do func([]retest.Test) error) error {
 		tests[i].Situations = slices.DeleteFunc(tests[i].Situations, func(s retest.Situation) bool {
 			x.runs[s.Run], err = x.read(filepath.Join(x.run.dir, s.Run))
 			if err != nil {
-				fmt.Fprintln(x.stdout, "a run of the finding is left out: "+oneLine(err))
+				fmt.Fprintln(x.stdout, "skipping one of the finding's runs: "+oneLine(err))
 			}
 			return err != nil
 		})
@@ -122,7 +122,7 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 	return x.withTests(func(tests []retest.Test) error {
 		isKept, err := launch.RestorePrograms(x.run.dir, filepath.Join(x.built, string(oldVersion)))
 		if err != nil {
-			fmt.Fprintln(x.stdout, "the kept programs are not tried: "+oneLine(err))
+			fmt.Fprintln(x.stdout, "skipping the saved binaries: "+oneLine(err))
 		}
 
 		worst := chaos.Pass
@@ -181,7 +181,7 @@ func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal
 
 		if n == 1 && measures {
 			if err := x.tryOriginal(ctx, test); err != nil {
-				fmt.Fprintln(x.stdout, "the original system is not tried: "+oneLine(err))
+				fmt.Fprintln(x.stdout, "skipping the original system: "+oneLine(err))
 			}
 			x.announce(test)
 		}
@@ -196,7 +196,7 @@ func (x *fixTest) announce(test *retest.Test) {
 	text := fmt.Sprintf("it failed %s before, so %d tries must pass", before, needed)
 	switch {
 	case needed == 0:
-		text = "no further try of the original is known to fail, so these tries can show the bug, but cannot prove a fix"
+		text = "the original is not known to fail a second time, so these tries can show the bug but cannot prove a fix"
 	case needed > x.count:
 		text += fmt.Sprintf(", which needs --count %d or more", needed)
 	}
@@ -221,7 +221,7 @@ func (x *fixTest) tryShifts(ctx context.Context, test *retest.Test) (err error) 
 				continue
 			}
 			tried[shift.String()] = true
-			fmt.Fprintf(x.stdout, "also    %s, because the change may have moved the bug to another number\n", shift)
+			fmt.Fprintf(x.stdout, "also    %s, in case the change moved the bug to another call\n", shift)
 
 			shift.Each(s.SeedsOfShift(), func(run schedule.Schedule, nth, seed int) (result chaos.Result, _ bool) {
 				result, err = x.try(ctx, &s, seed, newVersion, &shiftedRun{nth, run.Events})
@@ -249,7 +249,7 @@ func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
 	if x.inPlace { // the fix may be in the compose file, which the kept programs get too
 		result, err := x.tryOnce(ctx, &test.Situations[0], 0)
 		if !x.shows(result, test) {
-			return cmp.Or(err, errors.New("its kept programs do not fail in the changed project"))
+			return cmp.Or(err, errors.New("its saved binaries do not fail in the changed project"))
 		}
 	}
 
@@ -268,7 +268,7 @@ func (x *fixTest) measure(ctx context.Context, test *retest.Test, s *retest.Situ
 	case err != nil || result.Interrupted:
 		return err
 	case x.run.settings.Virtual() && !maps.Equal(result.Tested, x.run.judged.Tested):
-		return errors.New("its program has changed")
+		return errors.New("its binary has changed")
 	}
 
 	s.Before.Add(x.shows(result, test))
@@ -313,7 +313,7 @@ func (x *fixTest) storeRates(ctx context.Context, p *launch.Plan) (err error) {
 			}
 
 			total, _, _ := test.Totals()
-			fmt.Fprintf(x.stdout, "%s: failed %s; the test of a fix will compare with this\n", test.Symptom, total)
+			fmt.Fprintf(x.stdout, "%s: failed %s; a fix will be compared with this rate\n", test.Symptom, total)
 		}
 		return cmp.Or(retest.Write(x.run.dir, tests), ended(ctx, chaos.Fail))
 	})
@@ -423,7 +423,7 @@ func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict
 	earlier, present, missed := test.Totals()
 	counts := fmt.Sprintf("failed %s before, %s now", earlier, present)
 	if earlier.Failed == 0 && present.Failed > 0 {
-		counts += "; the count before leaves out the failed run itself"
+		counts += "; the earlier count excludes the failed run itself"
 	}
 	if missed > 0 {
 		counts += fmt.Sprintf("; %d more were inconclusive, because the situation did not arise", missed)
@@ -443,16 +443,16 @@ func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict
 		v = chaos.Pass
 		text = fmt.Sprintf("%q is gone: %s", test.Symptom, counts)
 	case earlier.Failed == 0:
-		text += "; no further try of the original is known to fail, so hunt again with the changed system"
+		text += "; the original is not known to fail a second time, so hunt again with the changed system"
 	case test.Next() != nil:
-		text += fmt.Sprintf("; this can be luck, so give a larger --count: %d tries must pass", test.PassesNeeded())
+		text += fmt.Sprintf("; this may be luck, so increase --count: %d tries must pass", test.PassesNeeded())
 	}
 
 	if x.similar != "" {
-		text += fmt.Sprintf("; a try has shown %q, which counts because it may be this bug", x.similar)
+		text += fmt.Sprintf("; one try showed %q, which counts because it may be the same bug", x.similar)
 	}
 	if len(x.others) > 0 {
-		return chaos.Fail, text + "; another symptom has appeared, of this or another bug: " + humanize.List(x.others)
+		return chaos.Fail, text + "; another symptom appeared, from this bug or another: " + humanize.List(x.others)
 	}
 	return v, text
 }

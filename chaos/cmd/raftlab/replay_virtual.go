@@ -25,7 +25,7 @@ func (f *former) vary(ordinary bool, args, env string) (err error) {
 	s := &f.settings
 	f.varied = args+env != ""
 	if f.varied && !s.Virtual() {
-		return usage("--node-args and --node-env are for a run with --backend virtual, but this one had --backend %s", s.Backend)
+		return usage("--node-args and --node-env need a run with --backend virtual, but this one used --backend %s", s.Backend)
 	}
 	s.AddToNodes(args, env)
 	if ordinary {
@@ -39,7 +39,7 @@ func (f *former) stop(at time.Duration, compared bool) error {
 	switch {
 	case at == 0:
 	case !f.settings.Virtual():
-		return usage("--stop-at is for a run with --backend virtual, and not for --ordinary")
+		return usage("--stop-at needs a run with --backend virtual, and cannot be combined with --ordinary")
 	case compared:
 		return usage("--stop-at ends a run without a verdict, so it cannot be combined with --system, --binary or --image")
 	default:
@@ -92,20 +92,20 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 	switch before := f.judged; {
 	case result.Interrupted || result.Verdict == chaos.Environment:
 	case result.Fingerprint == before.Fingerprint:
-		fmt.Fprintf(stdout, "the same run, with the fingerprint %s\n", result.Fingerprint)
+		fmt.Fprintf(stdout, "identical run, fingerprint %s\n", result.Fingerprint)
 	case !f.varied && result.Digest == before.Digest && !maps.Equal(result.Tested, before.Tested):
-		fmt.Fprintln(stdout, "the program has changed, but the clients recorded the same history")
+		fmt.Fprintln(stdout, "the binary has changed, but the clients recorded the same history")
 	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
-		fmt.Fprintln(stdout, "another run, because the program has changed")
+		fmt.Fprintln(stdout, "the run differs because the binary has changed")
 	case f.varied && result.Digest == before.Digest:
 		fmt.Fprintln(stdout, "the clients recorded the same history, "+
-			"but the further arguments or variables have changed what the nodes did")
+			"but the added arguments or environment variables changed what the nodes did")
 	case f.varied:
-		fmt.Fprintln(stdout, "another run, because of the further arguments, variables or limits; "+
+		fmt.Fprintln(stdout, "the run differs because of the added arguments, environment variables or limits; "+
 			"if the failure is gone, search for it again with "+ownname.Command()+" hunt and these flags")
 	default:
-		fmt.Fprintln(stdout, "another run, although the program is the same; "+
-			ownname.Command()+" run names the first difference of a seed that fails")
+		fmt.Fprintln(stdout, "the run differs although the binary is the same; "+
+			ownname.Command()+" run reports where a failing seed first diverges")
 	}
 	return result, exit{code: result.ExitCode}
 }

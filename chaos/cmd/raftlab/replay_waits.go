@@ -18,7 +18,7 @@ func (f former) announcement() string {
 	text := "replay  " + f.dir
 	took := f.judged.Took.Round(time.Second)
 	if took > 0 && f.judged.Backend != "virtual" {
-		text += fmt.Sprintf("; this run took %v, and each try needs about as long, or longer if it must watch a fix without faults first", took)
+		text += fmt.Sprintf("; this run took %v, and each try takes about as long, or longer if a fix needs a new baseline", took)
 	}
 	return text
 }
@@ -43,7 +43,7 @@ func showWaits(stdout io.Writer, gap time.Duration) (report io.Writer, done func
 
 			said := output.String()
 			if said == "" {
-				said = "the try builds what it needs"
+				said = "building"
 			}
 			fmt.Fprintf(stdout, "%6v  %s\n", time.Since(began).Round(time.Second), humanize.Shorten(said, 2*humanize.LineMax))
 		}

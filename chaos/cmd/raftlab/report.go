@@ -31,14 +31,17 @@ func reportCommand(stdout io.Writer) *cobra.Command {
 	var flags checkFlags
 	c := &cobra.Command{
 		Use:   "report [RUN or HISTORY or HUNT...]",
-		Short: "Report a run again, merge shards, or draw a history",
-		Long: `Creates report.html and junit.xml from the other files of a run directory (default: runs/latest), and prints the path.
+		Short: "Regenerate a report, merge shards, or visualize a history",
+		Long: `For a run directory (default: runs/latest), regenerates report.html and junit.xml and prints the report's path.
 
-For any other history that raftlab check reads, such as Jepsen's history.edn, report judges and draws the history. The page has the name
-of the file with .html at its end, unless --out gives another one. The other flags are those of raftlab check.
+For any other history that raftlab check can read, such as Jepsen's history.edn, checks it and writes a visualization to FILE.html, or to
+--out. The remaining flags are the same as for raftlab check.
 
-For the shards of a hunt, report makes one verdict, and writes one summary with its page, junit.xml and known.yml into
-the folder --out (default: runs/merged). It exits like a hunt. If a shard is missing, the verdict is UNKNOWN.`,
+For the shards of a hunt, writes a merged summary, report, junit.xml and known.yml to --out (default: runs/merged), and exits as a hunt
+would. If a shard is missing, the verdict is UNKNOWN.`,
+		Example: `  raftlab report --open               # the latest run, in a browser
+  raftlab report history.edn          # visualize a Jepsen history
+  raftlab report shard-*/latest-hunt  # merge the shards of a hunt`,
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := flags.options(c.Flags().Changed("initial"))
 			if err != nil {
@@ -47,7 +50,7 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 
 			for _, arg := range args {
 				if latest := filepath.Join(arg, "latest-hunt"); isHunt(latest) {
-					return usage("%s is the --out of hunts; name one of them, such as %s", arg, latest)
+					return usage("%s is a directory of hunts; name one of them, such as %s", arg, latest)
 				}
 			}
 			if slices.ContainsFunc(args, isHunt) {
@@ -71,11 +74,11 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 			}
 
 			if _, err := os.Stat(dir); err == nil && out != "" {
-				return usage("--out is only for the drawing of a history; the report of a run is in its directory")
+				return usage("--out applies only when visualizing a history; a run's report goes in its own directory")
 			}
 			if o != (judge.Options{Limits: o.Limits}) || c.Flags().Changed("memory") || c.Flags().Changed("timeout") {
-				return usage("the options of check, such as --model and --level, are only for the drawing of a history; "+
-					"to judge a run by them, use %s check", ownname.Command())
+				return usage("flags such as --model and --level apply only when visualizing a history; "+
+					"to recheck a run with them, use %s check", ownname.Command())
 			}
 
 			if err := report.Write(dir); err != nil {
@@ -94,7 +97,7 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 	}
 
 	c.Flags().BoolVar(&open, "open", false, "open the report in the browser")
-	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history, or folder for merged shards")
+	c.Flags().StringVar(&out, "out", "", "output file for a visualized history, or output directory for merged shards")
 	flags.add(c)
 	return c
 }
@@ -103,7 +106,7 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 func mergeShards(stdout io.Writer, dirs []string, out string, open bool) error {
 	for _, dir := range dirs {
 		if !isHunt(dir) {
-			return usage("%s is no finished hunt: it has no %s", dir, summary.DataFile)
+			return usage("%s is not a finished hunt: it has no %s", dir, summary.DataFile)
 		}
 	}
 
@@ -111,7 +114,7 @@ func mergeShards(stdout io.Writer, dirs []string, out string, open bool) error {
 	present, _ := os.ReadDir(out) // Merge reports a folder that it cannot write
 	earlier, _ := summary.Read(out)
 	if len(present) > 0 && !earlier.Merged {
-		return usage("--out %s is not empty, and is no merged hunt; choose a new folder", out)
+		return usage("--out %s is neither empty nor a merged hunt; choose a new directory", out)
 	}
 
 	hunted, err := summary.Merge(dirs, out)
@@ -152,13 +155,13 @@ func draw(paths []string, out string, o judge.Options) (string, error) {
 		}
 	}
 	if out == "" && path == standardInput {
-		return "", usage("report: a history from standard input needs a name for its page: --out FILE")
+		return "", usage("report: a history from standard input needs an output file: --out FILE")
 	}
 	if out == "" {
 		out = filepath.Clean(path) + ".html"
 	}
 	if !replaceable(out) {
-		return "", usage("%s exists and is not a web page, so the drawing does not replace it; choose another file with --out", out)
+		return "", usage("%s exists and is not a web page, so it will not be overwritten; choose another file with --out", out)
 	}
 
 	var page bytes.Buffer

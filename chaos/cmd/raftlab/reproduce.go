@@ -24,9 +24,11 @@ func reproduceCommand(stdout io.Writer) *cobra.Command {
 	var count int
 	c := &cobra.Command{
 		Use:   "reproduce [FINDING]",
-		Short: "Reproduce a bug that raftlab has found in a public system",
-		Long: `Runs the program of a finding, which is in harness/gallery/findings/FINDING. The program needs Go, but neither Docker nor
-raftlab. Without a name, the command lists the findings. The exit code is 1 if a try shows the violation, and otherwise 0.`,
+		Short: "Reproduce a bug that raftlab found in a public system",
+		Long: `Runs the standalone reproducer in harness/gallery/findings/FINDING, which needs Go but neither Docker nor raftlab. Exits with 1
+if any try shows the violation, and with 0 otherwise.`,
+		Example: `  raftlab reproduce                    # list the findings
+  raftlab reproduce etcd-failed-fsync`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usage("reproduce takes one finding, not %d", len(args))
@@ -81,7 +83,7 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 	defer stop()
 
 	program := filepath.Join(temp.Path(), "finding")
-	fmt.Fprintln(standardError, "compiling the program of the finding; the first time can take a minute")
+	fmt.Fprintln(standardError, "compiling the reproducer; the first build can take a minute")
 	if err := mutants.GoBuild(ctx, dir, program, "."); err != nil {
 		return err
 	}
@@ -99,7 +101,7 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 		case errors.As(err, &ended) && ended.ExitCode() == verdict.ExitFail:
 			shown++
 		case err != nil:
-			return fmt.Errorf("the program of the finding failed: %w", err)
+			return fmt.Errorf("the reproducer failed: %w", err)
 		}
 	}
 

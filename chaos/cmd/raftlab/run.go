@@ -33,28 +33,31 @@ func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	simulator := launch.Section{Title: "Tests of raftd", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	simSeeds := simulator.Flags.Int("sim-seeds", 0,
-		"after the scenarios of raftd, run this many seeds of "+ownname.Command()+" sim as one more row of the table; each --seed selects different ones")
+		"also run this many simulator seeds, as an extra row after raftd's scenarios; --seed selects which")
 
 	suite := simulator.Flags.String("suite", "",
-		"run the table of make chaos, or a `part` of it, instead of scenarios: "+strings.Join(suiteParts, ", "))
+		"run the make chaos suite, or one `part` of it, instead of scenarios: "+strings.Join(suiteParts, ", "))
 
 	c := &cobra.Command{
 		Use:   "run [FOLDER] [SCENARIO...]",
-		Short: "Execute one run with the faults that you choose",
-		Long: `Starts a system, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
-the history of the operations, and the logs of the nodes. raftlab list prints the scenarios; without one, run uses the scenario default.
-Several scenarios or systems run with the same seed, each --count times, and the exit code is that of the worst verdict. Their table is
-written to table.html in --out, and to junit.xml with a test case for each run. raftlab help schedule explains the file of --schedule.
-This command tests pods in Kubernetes:
+		Short: "Run a scenario, a schedule or random faults against a system",
+		Long: `Starts a system, injects a scenario's faults while clients use it, and prints a verdict. The run directory holds the report, the
+operation history and the node logs. raftlab list shows the scenarios; without one, run uses the scenario named default. For --schedule,
+see raftlab help schedule.
+
+Multiple scenarios or systems run with the same seed, --count times each, and the worst verdict sets the exit code. The results go to
+table.html and junit.xml (one test case per run) in --out.
+
+To test pods in Kubernetes:
 
   raftlab run kill-leader --selector app=mydb --client ./client.py`,
-		Example: `  raftlab run . --faults 'kill db'     # the application here
-  raftlab run . partition-leader       # a cluster, after init
+		Example: `  raftlab run . --faults 'kill db'     # an application in this directory
+  raftlab run . partition-leader       # your cluster, after init
   raftlab run partition-leader         # try it on raftd`,
 		ValidArgsFunction: scenarioWords,
 		RunE: func(c *cobra.Command, args []string) error {
 			if *suite != "" && len(args) > 0 {
-				return usage("give either --suite or scenarios")
+				return usage("specify either --suite or scenarios, not both")
 			}
 			if *suite != "" {
 				return runSuite(stdout, flags, *suite, *simSeeds)
@@ -85,11 +88,11 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	hasFaults := f.Faults != ""
 	besideScenarios := (hasFile || hasFaults) && len(scenarios) > 0
 	if besideScenarios || hasFile && hasFaults {
-		return usage("give only one of these: scenarios, --schedule, or --faults")
+		return usage("specify only one of scenarios, --schedule and --faults")
 	}
 	for _, name := range scenarios {
 		if launch.IsPath(name) {
-			return usage("the path %q is no scenario; give one folder before the scenarios, or a schedule with --schedule", name)
+			return usage("%q is a path, not a scenario; put one project directory before the scenarios, or pass a schedule with --schedule", name)
 		}
 	}
 
@@ -119,7 +122,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	}
 
 	if hasFile && slices.ContainsFunc(plans, func(p *launch.Plan) bool { return retest.HasNumbers(p.Schedule) }) {
-		fmt.Fprintln(stdout, "note    a schedule tries only the calls that it numbers; "+ownname.Command()+" replay tests a fix at the others too")
+		fmt.Fprintln(stdout, "note    a schedule hits only the numbered calls; "+ownname.Command()+" replay also tests a fix at the other calls")
 	}
 	for _, p := range plans {
 		p.KeepsFailure = p.Folder() != nil || p.Go != "" // the system is the user's
@@ -207,7 +210,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 		fmt.Fprint(stdout, "about   ", paragraph(about)[len(indent):])
 	}
 	for _, text := range p.Intent() {
-		fmt.Fprint(stdout, "will    ", paragraph(text)[len(indent):])
+		fmt.Fprint(stdout, "plan    ", paragraph(text)[len(indent):])
 	}
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
@@ -307,7 +310,7 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 		}
 	}
 	if reported != nil {
-		fmt.Fprintf(stdout, "        the report is not complete: %s\n", oneLine(reported))
+		fmt.Fprintf(stdout, "        the report is incomplete: %s\n", oneLine(reported))
 	}
 	if !p.Listed { // the output of such a run goes to a file, so its batch prints the annotations
 		annotate(stdout, dir.Dir())

@@ -38,7 +38,7 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	}
 	defer func() {
 		if err := j.Delete(); err != nil {
-			fmt.Fprintf(stdout, "cannot delete the Job of the run: %s\n", oneLine(err))
+			fmt.Fprintf(stdout, "cannot delete the run's Job: %s\n", oneLine(err))
 		}
 	}()
 
@@ -66,7 +66,7 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	if dir != nil {
 		conclude(stdout, p, dir, nil)
 	} else if failed == nil {
-		failed = errors.New("the pod of the run has ended without a result; `" + ownname.Command() + " clean --backend kubernetes` heals its faults")
+		failed = errors.New("the run's pod exited without a result; `" + ownname.Command() + " clean --backend kubernetes` heals its faults")
 	}
 	if failed != nil {
 		return result, exit{code, failed}

@@ -27,7 +27,7 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	if wanted == 0 || p.Asked.Seed != "" {
 		return execute(ctx, stdout, p)
 	}
-	fmt.Fprintf(stdout, "%s guards against a finding, so %s must pass\n", humanize.Printable(p.ScheduleFile), humanize.Count(wanted, "seed"))
+	fmt.Fprintf(stdout, "%s is a regression test, so %s must pass\n", humanize.Printable(p.ScheduleFile), humanize.Count(wanted, "seed"))
 
 	var tries []batch.Request
 	for n := range triesPerSeed * wanted {
@@ -50,7 +50,7 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 		return shown, nil
 	}
 
-	reason := fmt.Sprintf("%d of %s came as far as the failed run, and passed", g.passed, humanize.Count(len(table), "seed"))
+	reason := fmt.Sprintf("%d of %s got as far as the failed run and passed", g.passed, humanize.Count(len(table), "seed"))
 	if p.Model != "" {
 		reason += " under the model " + p.Model
 	}
@@ -101,7 +101,7 @@ func (g *guard) enough(row batch.Row) bool {
 
 	// Without needs, it is not known how far the failed run came, so each fault needs its evidence.
 	counts := retest.Meets(row.Result, g.needs) && (len(g.needs) > 0 || row.Verdict == chaos.Pass)
-	outcome := "did not come as far as the failed run"
+	outcome := "did not get as far as the failed run"
 	if counts {
 		g.passed++
 		outcome = "passed"

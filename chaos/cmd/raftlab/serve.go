@@ -36,11 +36,13 @@ func serveCommand(stdout io.Writer) *cobra.Command {
 	var open bool
 	c := &cobra.Command{
 		Use:   "serve",
-		Short: "Show and start runs in a browser; with --cluster also a live cluster",
-		Long: `Shows the runs and hunts in the directory --out in a browser, and can start runs. With --cluster N it also starts a cluster of N
-local processes. The page shows their state, and has buttons that kill, pause and isolate a node. The processes end with this program.
+		Short: "Browse and start runs in a web UI, or explore a live cluster",
+		Long: `Serves a web UI for the runs and hunts in --out, from which you can also start new runs. With --cluster N, it starts N local
+nodes, shows their live state, and lets you kill, pause or isolate them. The nodes stop when the server exits.
 
-If --addr lets other machines open the pages, no browser can start runs or faults, not even a browser on this machine.`,
+If --addr is reachable from other machines, the UI is read-only for every browser, including local ones.`,
+		Example: `  raftlab serve --open
+  raftlab serve --cluster 5   # with a live five-node cluster`,
 		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
 			if _, port, err := net.SplitHostPort(addr); err != nil {
@@ -60,10 +62,10 @@ If --addr lets other machines open the pages, no browser can start runs or fault
 		},
 	}
 
-	c.Flags().StringVar(&addr, "addr", "127.0.0.1:8090", "where to listen")
-	c.Flags().StringVar(&runs, "out", "runs", "directory that contains the run directories")
-	c.Flags().IntVar(&cluster, "cluster", 0, "also start a live cluster with this number of nodes")
-	c.Flags().StringVar(&binary, "binary", "", "program of a node (default: raftd, built from the current source)")
+	c.Flags().StringVar(&addr, "addr", "127.0.0.1:8090", "listen address")
+	c.Flags().StringVar(&runs, "out", "runs", "parent directory of the runs")
+	c.Flags().IntVar(&cluster, "cluster", 0, "also start a live cluster with this many nodes")
+	c.Flags().StringVar(&binary, "binary", "", "node binary (default: raftd, built from the current source)")
 	c.Flags().BoolVar(&open, "open", false, "open the page in the browser")
 	return c
 }
@@ -71,7 +73,7 @@ If --addr lets other machines open the pages, no browser can start runs or fault
 func serveRuns(stdout io.Writer, addr, runs, binary string, nodes int, open bool) error {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
-		return fmt.Errorf("--addr %s: %w; give an address of this machine and a free port, or 127.0.0.1:0 for any free port", addr, err)
+		return fmt.Errorf("--addr %s: %w; use a local address and a free port, or 127.0.0.1:0 for any free port", addr, err)
 	}
 	defer listener.Close()
 
@@ -155,7 +157,7 @@ func startLiveCluster(ctx context.Context, binary string, nodes int) (*serve.Liv
 	if binary == "" {
 		binary, err = launch.OwnRaftd(ctx, dir.Path())
 	} else if _, missing := os.Stat(binary); missing != nil {
-		err = fmt.Errorf("no program raftd at %s: run `make build`, or give --binary", binary)
+		err = fmt.Errorf("no raftd binary at %s: run `make build` or pass --binary", binary)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, dir.Close())

@@ -26,7 +26,7 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 	systems := strings.Split(f.System, ",")
 	if len(systems) > 1 && cmp.Or(f.Image, f.Binary, f.OldImage, f.OldBinary, f.Mutant, f.Compose, f.Project) != "" {
 		return nil, usage("--system %s lists several systems, "+
-			"so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
+			"so --image, --binary, --image-old, --binary-old, --mutant and --compose cannot be used", f.System)
 	}
 	if isFolder(f.ScheduleFile) {
 		return planFolder(f)
@@ -83,7 +83,7 @@ func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	}
 
 	if len(plans) == 0 {
-		return nil, usage("--schedule: the folder %s has no file *.txt; a hunt writes one for each finding into its folder findings", dir)
+		return nil, usage("--schedule: %s has no *.txt files; a hunt writes one per finding to its findings directory", dir)
 	}
 	return plans, nil
 }

@@ -54,10 +54,10 @@ func announceBatch(ctx context.Context, stdout io.Writer, requests []batch.Reque
 		fmt.Fprintf(stdout, "build   %s\n", launch.DescribeRaftd(ctx, "."))
 	}
 	if first.Plan.Asked.Backend == "auto" && first.Where == "processes" && first.Plan.Binary == "" {
-		fmt.Fprintf(stdout, "note    the nodes run as local processes, not in Docker; `%s doctor` says why\n", ownname.Command())
+		fmt.Fprintf(stdout, "note    the nodes run as local processes, not in Docker; `%s doctor` explains why\n", ownname.Command())
 	}
 	for _, text := range intent {
-		fmt.Fprint(stdout, "will    ", paragraph(text)[len(indent):])
+		fmt.Fprint(stdout, "plan    ", paragraph(text)[len(indent):])
 	}
 }
 

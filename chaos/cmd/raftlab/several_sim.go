@@ -21,7 +21,7 @@ import (
 func checkSimulated(plans []*launch.Plan) error {
 	for _, p := range plans {
 		if p.Subject() != "raftd" || p.Adopted() || cmp.Or(p.Image, p.Binary, p.Go) != "" {
-			return usage("--sim-seeds simulates the source of raftd, so it cannot test another system or build")
+			return usage("--sim-seeds simulates raftd's source, so it cannot test another system or build")
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func runSimulator(ctx context.Context, out, mutant string, first uint64, seeds i
 
 	err = r.Read(path)
 	if err != nil {
-		return r, cmp.Or(ended.err, fmt.Errorf("the simulator ended with code %d and without a result", ended.code))
+		return r, cmp.Or(ended.err, fmt.Errorf("the simulator exited with code %d and no result", ended.code))
 	}
 	return r, nil
 }

@@ -37,10 +37,13 @@ func shrinkCommand(stdout io.Writer) *cobra.Command {
 	var o shrinkOptions
 	c := &cobra.Command{
 		Use:   "shrink RUN",
-		Short: "Find a smaller schedule that makes a failed run fail again",
-		Long: `Repeats a failed run with fewer faults, nodes and clients, smaller values, and in less time. Each smaller schedule runs up to
---tries times. It is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is
-written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. Random faults also get other seeds.`,
+		Short: "Shrink a failed run to a smaller schedule that still fails",
+		Long: `Replays a failed run with fewer faults, nodes and clients, smaller values and shorter durations. Each candidate runs up to --tries
+times, and is accepted if enough of those runs (--rate) show RUN's most serious violation. Random faults are also tried with other seeds.
+
+The smallest accepted schedule is written to RUN/shrunk.txt. If none is accepted, that file is left unchanged.`,
+		Example: `  raftlab shrink runs/latest-fail
+  raftlab shrink runs/latest-fail --runs 30   # limit the search`,
 		Args: oneRun,
 		RunE: func(c *cobra.Command, args []string) error {
 			dir := args[0]
@@ -56,12 +59,12 @@ written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does no
 			}
 			nodeArgs, nodeEnv, err := f.takeAgain(c.Flags())
 			if err == nil && nodeArgs+nodeEnv != "" {
-				err = usage("--node-args and --node-env only give back a secret of the run")
+				err = usage("--node-args and --node-env can only resupply one of the run's secrets")
 			}
 			err = cmp.Or(err, within("tries", o.tries, 1, launch.CountMax), within("runs", o.runs, 0, launch.CountMax),
 				within("rate", o.rate, 0.01, 1), within("cpu", o.cpu, 0, 30*24*time.Hour))
 			if err == nil && o.cpu > 0 && !f.settings.Virtual() {
-				err = usage("--cpu needs a run with --backend virtual, because the lab cannot count the CPU time of other nodes")
+				err = usage("--cpu needs a run with --backend virtual, the only backend whose CPU time the lab can measure")
 			}
 			if err != nil {
 				return err
@@ -76,11 +79,11 @@ written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does no
 		},
 	}
 
-	c.Flags().IntVar(&o.tries, "tries", 3, "largest number of runs of each smaller schedule")
-	c.Flags().Float64Var(&o.rate, "rate", 0.6, "accept a smaller schedule if at least this share of its runs fails, from 0.01 to 1")
-	c.Flags().IntVar(&o.runs, "runs", 0, "stop after this many runs, and keep the smallest schedule found so far (0: no limit)")
+	c.Flags().IntVar(&o.tries, "tries", 3, "maximum runs per candidate schedule")
+	c.Flags().Float64Var(&o.rate, "rate", 0.6, "fraction of a candidate's runs that must fail, from 0.01 to 1")
+	c.Flags().IntVar(&o.runs, "runs", 0, "stop after this many runs and keep the smallest schedule found so far (0: no limit)")
 	c.Flags().DurationVar(&o.cpu, "cpu", 0, "in virtual time, stop when the runs have used this much CPU time (0: no limit)")
-	c.Flags().StringVar(&o.out, "out", "runs", "directory in which the run directories are made")
+	c.Flags().StringVar(&o.out, "out", "runs", "output directory")
 	registerAgain(c.Flags())
 	return c
 }
@@ -129,7 +132,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, o shrinkOptions) er
 	case errors.Is(err, schedule.ErrNotReproduced):
 		return exit{verdict.ExitUnknown, fmt.Errorf("%w: less than %.0f%% of %s failed", err, 100*o.rate, humanize.Count(o.tries, "try"))}
 	case errors.Is(err, shrinking.ErrSpent):
-		fmt.Fprintln(stdout, "stopped at the limit of --runs or --cpu")
+		fmt.Fprintln(stdout, "stopped at the --runs or --cpu limit")
 		err = nil
 	}
 
@@ -176,7 +179,7 @@ func (j *shrinkJob) plan(c schedule.Candidate) (*launch.Plan, error) {
 }
 
 func (j *shrinkJob) say(c schedule.Candidate, fails bool) {
-	outcome := "does not fail in this way"
+	outcome := "does not reproduce the failure"
 	if fails {
 		outcome = "still fails"
 	}

@@ -45,14 +45,17 @@ func simCommand(stdout io.Writer) *cobra.Command {
 	var o simOptions
 	c := &cobra.Command{
 		Use:   "sim",
-		Short: "Simulate a raftd cluster with network, disk and clock faults in virtual time",
-		Long: `Simulates clusters of raftd. The code of the nodes is real, but the clock, the network and the disks are simulated. A seed
-determines everything that happens in a run, so the same seed gives the same result on every machine.
+		Short: "Run raftd in a deterministic simulator with network, disk and clock faults",
+		Long: `Runs raftd's real node code against a simulated clock, network and disks. The seed determines everything in a run, so it gives the
+same result on every machine.
 
-Without --seed, --seeds or --for, sim runs 1000 seeds. It stops at the first failure with exit code 1, and prints the command that
-repeats this run. A seed that has not ended after a minute is UNKNOWN, with exit code 2.
+By default, sim runs 1000 seeds. It stops at the first failure, prints the command that reproduces it, and exits with 1. A seed that
+hasn't finished after a minute is UNKNOWN (exit code 2).
 
-Seeds that pass with --mutant run again without the bug. If all events are the same, the result is NOTHING, with exit code 2.`,
+Seeds that pass with --mutant are rerun without the bug. If no event differs, the bug is reported as not covered (exit code 2).`,
+		Example: `  raftlab sim --for 1m             # as many seeds as fit in a minute
+  raftlab sim --seed 7 --trace     # every event of one seed
+  raftlab sim --mutant local-read  # catch a planted bug`,
 		Args: noWords,
 		RunE: func(c *cobra.Command, _ []string) error {
 			err := simulateWorkingTree(c, stdout, func() error { return o.run(c, stdout) })
@@ -68,14 +71,14 @@ Seeds that pass with --mutant run again without the bug. If all events are the s
 	f.DurationVar(&o.within, "for", 0, "run as many seeds as possible in this time")
 	f.StringVar(&o.seed, "seed", "0", "first seed: a number or a word, such as a git hash; without --seeds and --for, run only this seed")
 	f.StringVar(&o.plan, "plan", "",
-		"run the plan in this file, which contains the settings and faults of one run; --shrink prints such a plan")
+		"run the plan (settings and faults) in this file, as printed by --shrink")
 	f.BoolVar(&o.trace, "trace", false, "print every event, one sentence each")
 	f.BoolVar(&o.shrink, "shrink", false, "find the smallest plan that fails for the same reason, and print it")
-	f.BoolVar(&o.marks, "marks", false, "exit with code 2 if any of the rare events in the simulator's list (marks) never occurred")
-	f.IntVar(&o.last, "last", 40, "number of last events that a failing run prints")
-	f.StringVar(&o.html, "html", "trace.html", "write the timeline of a failed or single run to this file; none writes no file")
+	f.BoolVar(&o.marks, "marks", false, "exit with 2 if any of the rare events that the simulator tracks (marks) never occurred")
+	f.IntVar(&o.last, "last", 40, "number of trailing events to print for a failed run")
+	f.StringVar(&o.html, "html", "trace.html", "write the timeline of a failed or single run to this file, or none to disable it")
 	f.StringVar(&o.mutant, "mutant", "", "compile the simulator with this planted bug; needs Go and the source")
-	f.BoolVar(&o.brief, "brief", false, "print one line if all seeds pass, and no statistics")
+	f.BoolVar(&o.brief, "brief", false, "omit statistics, and print a single line if all seeds pass")
 	f.StringVar(&o.resultFile, "result", "", "write the result of several seeds to this file, for raftlab run --sim-seeds")
 	f.Lookup("result").Hidden = true
 	return c
@@ -96,8 +99,7 @@ func (o *simOptions) run(c *cobra.Command, stdout io.Writer) error {
 	seedIsFirst := given == 2 && c.Flags().Changed("seed") && !c.Flags().Changed("plan")
 	switch {
 	case given > 1 && !seedIsFirst:
-		return usage("give only one of --seeds, --for, --seed and --plan; " +
-			"exception: with --seeds or --for, --seed sets the first seed")
+		return usage("specify only one of --seeds, --for and --plan; --seed can set the first seed for --seeds or --for")
 	case c.Flags().Changed("for") && o.within <= 0:
 		return usage("--for %v must be above 0s", o.within)
 	}
@@ -323,7 +325,7 @@ func (t *simTotals) faultCount() (count int) {
 
 func (t *simTotals) line(to io.Writer) {
 	s := time.Since(t.began).Seconds()
-	fmt.Fprintf(to, "%s in %.0f s: %.1f seeds/s, %.0f s of virtual time a second, %.0f messages/s, %d of %d marks, %s (%s)\n",
+	fmt.Fprintf(to, "%s in %.0f s: %.1f seeds/s, %.0f virtual seconds/s, %.0f messages/s, %d of %d marks, %s (%s)\n",
 		humanize.Count(t.seeds, "seed"), s, float64(t.seeds)/s, t.virtual.Seconds()/s, float64(t.messages)/s,
 		len(t.marks), len(sim.AllMarks),
 		humanize.Count(t.faultCount(), "fault"), t.faults.Most(4))
@@ -339,7 +341,7 @@ func (t *simTotals) judgeMarks(o *simOptions, stdout io.Writer) error {
 		}
 	}
 	if len(never) > 0 && (o.marks || !o.brief) {
-		fmt.Fprintf(stdout, "never seen: %s\n", strings.Join(never, ", "))
+		fmt.Fprintf(stdout, "not covered: %s\n", strings.Join(never, ", "))
 		if o.marks {
 			fmt.Fprintln(stdout, "UNKNOWN: some rare events never occurred, so the simulator did not test them")
 			return exit{verdict.ExitUnknown, nil}

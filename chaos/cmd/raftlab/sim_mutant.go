@@ -85,8 +85,8 @@ func (o *simOptions) confirmPass(ctx context.Context, stdout io.Writer) error {
 	}
 
 	o.result.Verdict = chaos.Nothing
-	o.result.Reason = "the bug has changed no event in " + humanize.Count(o.result.Seeds, "simulated cluster")
-	newConsole(stdout).result(o.result.Verdict, o.result.Reason)
+	o.result.Reason = "the bug changed no event in " + humanize.Count(o.result.Seeds, "simulated cluster")
+	fmt.Fprintln(stdout, "not covered:", o.result.Reason)
 	return exit{code: verdict.ExitUnknown}
 }
 

@@ -22,7 +22,7 @@ var (
 	seedTick = time.Second
 	runSeed  = sim.Run // a test plants a seed that hangs
 
-	errSeedHangs = errors.New("the code of a node or of the simulator probably hangs")
+	errSeedHangs = errors.New("a node or the simulator probably hangs")
 )
 
 // seedEnding is what runLimited returns.
@@ -92,5 +92,5 @@ func runLimited(ctx context.Context, seed uint64, options sim.Options) (sim.Resu
 		case <-clock.C:
 		}
 	}
-	return sim.Result{}, fmt.Errorf("the seed %d has not ended within %v: %w", seed, seedTicks*seedTick, errSeedHangs)
+	return sim.Result{}, fmt.Errorf("seed %d did not finish within %v: %w", seed, seedTicks*seedTick, errSeedHangs)
 }

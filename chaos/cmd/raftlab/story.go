@@ -26,5 +26,5 @@ func printStory(stdout io.Writer, result chaos.Result, symptoms failure.Failure)
 }
 
 func printOtherSymptom(stdout io.Writer, name, former string) {
-	fmt.Fprint(stdout, paragraph(fmt.Sprintf("this is another symptom: %q, and not %q", name, former)))
+	fmt.Fprint(stdout, paragraph(fmt.Sprintf("this is another symptom: %q, not %q", name, former)))
 }

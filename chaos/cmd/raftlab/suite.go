@@ -99,7 +99,7 @@ const suiteSeeds = 2000
 // runSuite executes `raftlab run --suite`.
 func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) error {
 	if !slices.Contains(suiteParts, part) {
-		return usage("--suite %q is none of %s", part, strings.Join(suiteParts, ", "))
+		return usage("--suite %q must be one of %s", part, strings.Join(suiteParts, ", "))
 	}
 	for _, flag := range []string{"schedule", "faults", "for", "workload", "nodes"} {
 		if f.Set.Changed(flag) {
@@ -112,7 +112,7 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 		return err
 	}
 	if checkSimulated([]*launch.Plan{first}) != nil {
-		return usage("--suite tests the raftd of this source, so it cannot test another system or build")
+		return usage("--suite tests raftd from this source tree, so it cannot test another system or build")
 	}
 	if err := within("sim-seeds", simSeeds, 0, seedsMax); err != nil {
 		return err
@@ -183,7 +183,7 @@ func suiteRequests(first *launch.Plan, part string, noVirtualTime error) (reques
 		return requests, nil
 	case noVirtualTime != nil && part == wholeSuite:
 		skipped := batch.Request{Subject: first.Subject(), Where: "virtual time", Plan: first, Skipped: oneLine(noVirtualTime)}
-		skipped.Name = fmt.Sprintf("%d further runs", len(virtualRows))
+		skipped.Name = fmt.Sprintf("%d more runs", len(virtualRows))
 		return append(requests, skipped), nil
 	}
 	err := add(virtualRows, "virtual")

@@ -72,9 +72,9 @@ func nearest(word string, known []string, otherNames map[string]string) []string
 func unknownCommand(root *cobra.Command, word string) error {
 	meant := nearest(word, commandNames(root), otherCommandNames)
 	if len(meant) == 0 {
-		return usage("command %q is not known; use %s", word, strings.Join(commandNames(root), ", "))
+		return usage("unknown command %q; use %s", word, strings.Join(commandNames(root), ", "))
 	}
-	return usage("command %q is not known; did you mean %s?", word, strings.Join(meant, " or "))
+	return usage("unknown command %q; did you mean %s?", word, strings.Join(meant, " or "))
 }
 
 // flagError explains an error of pflag.
@@ -104,11 +104,11 @@ func unknownFlag(c *cobra.Command, typed string) error {
 	meant := nearest(word, known, otherFlagNames)
 	switch {
 	case strings.HasPrefix(word, "junit") && (c.Name() == "run" || c.Name() == "hunt"):
-		return usage("unknown flag: %s; %s always writes junit.xml beside its other results, below --out", typed, c.CommandPath())
+		return usage("unknown flag: %s; %s always writes junit.xml with its other results, under --out", typed, c.CommandPath())
 	case len(meant) > 0:
 		return usage("unknown flag: %s; did you mean --%s?", typed, strings.Join(meant, " or --"))
 	case len(word) > 2 && strings.Contains(c.Use, strings.ToUpper(word)):
-		return usage("unknown flag: %s; give its value as an argument: %s", typed, c.UseLine())
+		return usage("unknown flag: %s; pass its value as an argument: %s", typed, c.UseLine())
 	}
 	return usage("unknown flag: %s; %s --help-all lists the flags", typed, typedPath(c))
 }

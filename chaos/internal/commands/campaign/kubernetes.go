@@ -86,7 +86,7 @@ func whyFailed(ctx context.Context, j kubernetes.Job, condition string) error {
 	if err != nil || said == "" {
 		return errors.New(condition)
 	}
-	return errors.New("a pod has failed: " + strings.TrimPrefix(said[strings.LastIndexByte(said, '\n')+1:], "raftlab: "))
+	return errors.New("a pod failed: " + strings.TrimPrefix(said[strings.LastIndexByte(said, '\n')+1:], "raftlab: "))
 }
 
 // readPods adds the results of all pods that have finished, and notes the pods that have begun. The pod with index i of the Job runs the

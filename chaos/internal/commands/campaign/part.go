@@ -64,9 +64,9 @@ func (r Result) OfRun() (v chaos.Verdict, reason string) {
 	case len(r.Findings) > 0:
 		return chaos.Verdict(r.Findings[0].Verdict), r.Findings[0].Reason
 	case r.Failed > 0:
-		return chaos.Fail, "the pod has returned no reason"
+		return chaos.Fail, "the pod returned no reason"
 	case r.Runs != 1 || r.Unknown > 0:
-		return chaos.Unknown, "the pod has returned no verdict"
+		return chaos.Unknown, "the pod returned no verdict"
 	}
 	return chaos.Pass, "no violation found"
 }

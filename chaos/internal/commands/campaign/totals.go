@@ -33,7 +33,7 @@ func (t *totals) began(part int, pod string) {
 		return
 	}
 	if t.pods[part] = append(t.pods[part], pod); t.lostPods(part) > 0 {
-		fmt.Fprintf(t.c.Progress, "a pod has left no result; part %d began again\n", part)
+		fmt.Fprintf(t.c.Progress, "a pod returned no result; restarted part %d\n", part)
 	}
 }
 
@@ -140,7 +140,7 @@ func printCoverage(stdout io.Writer, all Result) {
 	}
 	fmt.Fprintf(stdout, "coverage    %d of %d rare events (marks)", len(sim.AllMarks)-len(never), len(sim.AllMarks))
 	if len(never) > 0 {
-		fmt.Fprintf(stdout, "; never seen: %s", strings.Join(never, ", "))
+		fmt.Fprintf(stdout, "; not covered: %s", strings.Join(never, ", "))
 	}
 	fmt.Fprintf(stdout, "\nfaults      %v\n", all.Faults.Most(6))
 }
@@ -152,5 +152,5 @@ func printSpeed(stdout io.Writer, all Result) {
 	if hours >= 100 {
 		cost = humanize.Thousands(int(hours))
 	}
-	fmt.Fprintf(stdout, "speed       %.3g seeds per second and core; one million seeds cost %s core hours\n", runs/all.CPU, cost)
+	fmt.Fprintf(stdout, "speed       %.3g seeds per second per core; one million seeds cost %s core hours\n", runs/all.CPU, cost)
 }

@@ -39,7 +39,7 @@ func TestTheReportNamesTheCostOfASeed(t *testing.T) {
 	totals.add(0, `{"runs":1,"cpu_seconds":0.02}`, nil)
 	var said strings.Builder
 	totals.report(&said)
-	if !strings.Contains(said.String(), "50 seeds per second and core; one million seeds cost 5.56 core hours") {
+	if !strings.Contains(said.String(), "50 seeds per second per core; one million seeds cost 5.56 core hours") {
 		t.Errorf("the report lacks the cost:\n%s", said.String())
 	}
 }

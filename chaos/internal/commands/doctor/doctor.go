@@ -66,12 +66,12 @@ func tried(check string, err error, works, fails, mend string) Finding {
 }
 
 func noEngine(err error) Finding {
-	f := Finding{Check: "Docker", Found: humanize.Error(err), Effect: "runs cannot start nodes", Mend: "see the cause", Fatal: true}
+	f := Finding{Check: "Docker", Found: humanize.Error(err), Effect: "runs cannot start nodes", Mend: "fix the reported error", Fatal: true}
 	if launch.HasProcesses {
 		f.Effect = "runs can start nodes only as local processes"
 	}
 	if errors.Is(err, unix.ECONNREFUSED) {
-		f.Mend = "start Docker 20.10 or newer, or the socket of Podman, or set DOCKER_HOST"
+		f.Mend = "start Docker 20.10 or newer, enable the Podman socket, or set DOCKER_HOST"
 	}
 	return f
 }
@@ -81,11 +81,11 @@ func engine(ctx context.Context, found docker.Description, name string) []Findin
 	if found.CgroupDriver == "none" {
 		cgroup.Effect, cgroup.Mend = "pause faults are skipped, so runs with pause faults are UNKNOWN", "if Docker is rootless, use cgroup v2 and systemd"
 	}
-	findings := []Finding{{Check: "Docker", Found: fmt.Sprintf("%s, API %s", found.Version, found.API), Effect: "the engine answers"}, cgroup}
+	findings := []Finding{{Check: "Docker", Found: fmt.Sprintf("%s, API %s", found.Version, found.API), Effect: "the daemon is reachable"}, cgroup}
 	findings = append(findings, snap(found.Root, os.TempDir())...)
 	name, image, err := findImage(ctx, name)
 	if err != nil {
-		mend := "see the cause"
+		mend := "fix the reported error"
 		if errors.As(err, new(docker.ImageMissing)) {
 			mend = "make image"
 		}
@@ -93,13 +93,13 @@ func engine(ctx context.Context, found docker.Description, name string) []Findin
 	}
 	id := strings.TrimPrefix(image.ID, "sha256:")
 	options := docker.Options{RunID: "doctor-" + rand.Text(), AgentImage: name}
-	network := tried("nftables", docker.CheckNetwork(ctx, options), "links between containers can be cut", "links between containers cannot be cut",
-		"use a kernel with nf_tables, and an engine that grants NET_ADMIN")
+	network := tried("nftables", docker.CheckNetwork(ctx, options), "containers can be partitioned", "containers cannot be partitioned",
+		"use a kernel with nf_tables, and a Docker daemon that grants NET_ADMIN")
 	network.Fatal = network.Mend != ""
 	return append(findings, Finding{Check: "image", Found: name + " " + id[:min(len(id), 12)], Effect: "nodes run this image"},
 		reach(ctx, options), network,
-		tried("disks of containers", docker.CheckDisks(ctx, options), "disk faults work in containers", "with nodes in containers, a run with disk faults ends with exit code 3",
-			"run modprobe fuse on the machine of the engine; the engine must grant /dev/fuse and SYS_ADMIN to containers"))
+		tried("container disks", docker.CheckDisks(ctx, options), "disk faults work in containers", "runs with disk faults in containers exit with code 3",
+			"run modprobe fuse on the Docker host; the daemon must grant /dev/fuse and SYS_ADMIN to containers"))
 }
 
 // findImage builds the image of raftd, as a run does.
@@ -116,7 +116,7 @@ func findImage(ctx context.Context, name string) (_ string, image docker.Image, 
 // reach connects to a container, as clients connect to a node.
 func reach(ctx context.Context, options docker.Options) Finding {
 	err := docker.CheckReach(ctx, options)
-	f := tried("way to containers", err, "a container has answered the lab", "no container has answered the lab", "see the cause")
+	f := tried("container network", err, "the lab can reach containers", "the lab cannot reach containers", "fix the reported error")
 	f.Fatal = err != nil
 	return f
 }
@@ -126,7 +126,7 @@ func snap(engineRoot, temp string) []Finding {
 	if !projectcopy.Within(engineRoot, "/var/snap") || !projectcopy.Within(temp, "/tmp") {
 		return nil
 	}
-	return []Finding{{Check: "snap", Found: "Docker has a /tmp of its own", Effect: "the copy of an application cannot start",
+	return []Finding{{Check: "snap", Found: "Docker has a private /tmp", Effect: "an application's private copy cannot start",
 		Mend: projectcopy.SnapAdvice}}
 }
 
@@ -142,7 +142,7 @@ func virtualTime(ctx context.Context) Finding {
 // supervisor checks the user namespaces and ptrace, with which virtual time runs images and clients in any language.
 func supervisor() Finding {
 	return tried("virtual time, images", machine.CheckSupervisor(), "--backend virtual can run images, and clients in any language",
-		"--backend virtual runs only Go programs from their source", "see the cause, or use containers")
+		"--backend virtual runs only Go programs built from source", "fix the reported error, or use containers")
 }
 
 func processDisks(ctx context.Context) Finding {
@@ -150,7 +150,7 @@ func processDisks(ctx context.Context) Finding {
 	if err == nil {
 		err = process.CheckDisks(ctx, []string{self})
 	}
-	return tried("disks of processes", err, "disk faults work on local processes", "with nodes as local processes, a run with disk faults ends with exit code 3",
+	return tried("process disks", err, "disk faults work on local processes", "runs with disk faults on local processes exit with code 3",
 		"modprobe fuse, and run as root or allow user namespaces")
 }
 
@@ -216,8 +216,8 @@ func leftovers(ctx context.Context, out string) Finding {
 		found = append(found, humanize.Count(open, "fault")+" not healed, recorded in "+out)
 	}
 	if len(found) > 0 {
-		return Finding{Check: "leftovers", Found: strings.Join(found, "; "), Effect: "they remain from runs that were killed",
+		return Finding{Check: "leftovers", Found: strings.Join(found, "; "), Effect: "left behind by killed runs",
 			Mend: ownname.Command() + " clean"}
 	}
-	return Finding{Check: "leftovers", Found: "none", Effect: "no killed run has left containers or files"}
+	return Finding{Check: "leftovers", Found: "none", Effect: "nothing to clean up"}
 }

@@ -29,8 +29,8 @@ func (k kernel) judge(ofEngine string, isLocal bool) []Finding {
 	if isLocal && ofEngine == k.release {
 		return []Finding{k.nfqueue(), bridgesWith(k.bridgesCallIP(), k.config())}
 	}
-	return []Finding{{Check: "kernel of the engine", Found: ofEngine + ", not visible from here",
-		Effect: "not checked: whether packets can be delayed, and whether the lab can see the messages of an application"}}
+	return []Finding{{Check: "Docker host kernel", Found: ofEngine + ", not visible from here",
+		Effect: "not checked: whether packets can be delayed and application traffic captured"}}
 }
 
 // read returns an empty string for a file that the lab cannot see.
@@ -69,11 +69,11 @@ func (k kernel) nfqueue() Finding {
 	case modules != "" || config != "" && !strings.Contains(config, option+"=m"):
 		f.Found = "not found"
 		f.Effect = "in containers, faults that delay, lose, reorder or duplicate packets do not work, " +
-			"and the lab sees no messages of an application"
+			"and application traffic cannot be captured"
 		f.Mend = "install the module and run modprobe nfnetlink_queue, or use a kernel with " + option
 	default:
 		f.Found = "unknown"
-		f.Effect = "the lab cannot see the modules of the kernel; a run says so if it cannot delay packets"
+		f.Effect = "the kernel modules are not visible; a run will report it if packets cannot be delayed"
 	}
 	f.Found += ", kernel " + k.release
 	return f
@@ -90,7 +90,7 @@ func (k kernel) bridgesCallIP() bool {
 }
 
 func bridgesWith(callsIP bool, config string) Finding {
-	f := Finding{Check: "packets of bridges", Effect: "in containers, the lab can see the messages of an application"}
+	f := Finding{Check: "bridge traffic", Effect: "application traffic between containers can be captured"}
 	switch {
 	case callsIP:
 		f.Found = "br_netfilter is on"
@@ -98,10 +98,10 @@ func bridgesWith(callsIP bool, config string) Finding {
 		f.Found = "nftables has the bridge family"
 	case config == "":
 		f.Found = "unknown"
-		f.Effect = "if a run says that it has not seen the messages of an application, the engine's kernel needs br_netfilter"
+		f.Effect = "if a run reports no application traffic, the Docker host needs br_netfilter"
 	default:
 		f.Found = "br_netfilter is off, and nftables lacks the bridge family"
-		f.Effect = "in containers, an application has no faults at steps, and a dead consumer may pass"
+		f.Effect = "in containers, faults cannot target an application's steps, and a dead consumer may pass"
 		f.Mend = "modprobe br_netfilter, and leave net.bridge.bridge-nf-call-iptables and -ip6tables at 1; or use --backend virtual"
 	}
 	return f

@@ -160,7 +160,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	case f.Kind == fault.Partition:
 		text += " cannot exchange packets with " + strings.Join(others, " ")
 	case f.Kind.Type().Impact.BadLinks:
-		text = record.Fault.String() + " is in force; " + ownname.Command() + " fault status shows its effect"
+		text = record.Fault.String() + " is active; " + ownname.Command() + " fault status shows its effect"
 	}
 	_, err = fmt.Fprintln(b.stdout, text)
 	return err
@@ -173,7 +173,7 @@ func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v f
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
 		if v.Leader, _, err = polling.AwaitLeader(limited, b.cluster, b.system); err != nil {
-			return f, nil, fmt.Errorf("the leader is not known; only nodes of raftd report it, so name a node instead: %w", err)
+			return f, nil, fmt.Errorf("the leader is unknown; only raftd nodes report it, so name a node instead: %w", err)
 		}
 	}
 
@@ -204,7 +204,7 @@ func effective(verb string, groups [][]string, processes map[string]harness.Prob
 
 	for _, node := range groups[0] {
 		if ended(node) {
-			return nil, nil, fmt.Errorf("%s: %s does not run; start it with %s fault heal, or with docker compose start %s",
+			return nil, nil, fmt.Errorf("%s: %s is not running; start it with %s fault heal, or with docker compose start %s",
 				verb, node, ownname.Command(), node)
 		}
 		if verb == "pause" && processes[node].State == harness.Paused {
@@ -252,7 +252,7 @@ func (b *Project) Heal(ctx context.Context) error {
 	for _, line := range effects {
 		fmt.Fprintln(b.stdout, line)
 	}
-	fmt.Fprintf(b.stdout, "healed %s; no packet filter rule is left\n", humanize.Count(len(open), "fault"))
+	fmt.Fprintf(b.stdout, "healed %s; no packet filter rules remain\n", humanize.Count(len(open), "fault"))
 	return fault.CloseIntents(b.journal, open)
 }
 
@@ -312,11 +312,11 @@ func (b *Project) effects(ctx context.Context) (lines []string, err error) {
 		return nil, err
 	}
 	for link, passed := range kept {
-		lines = append(lines, fmt.Sprintf("disturbed %s → %s: %s", link.From, link.To, fault.Effects(passed)))
+		lines = append(lines, fmt.Sprintf("degraded %s → %s: %s", link.From, link.To, fault.Effects(passed)))
 	}
 	rules, err := b.cluster.Rules(ctx)
 	for link, packets := range rules {
-		lines = append(lines, fmt.Sprintf("cut %s → %s: %s dropped", link.From, link.To, humanize.Count(int(packets), "packet")))
+		lines = append(lines, fmt.Sprintf("blocked %s → %s: %s dropped", link.From, link.To, humanize.Count(int(packets), "packet")))
 	}
 	slices.Sort(lines)
 	return lines, err

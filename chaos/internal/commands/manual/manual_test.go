@@ -37,8 +37,8 @@ func TestAManualFaultWithoutEffectIsRefused(t *testing.T) {
 	}{
 		{"partition", [][]string{{"n2"}, {"n1", "n3", "n4"}}, ""},
 		{"partition", [][]string{{"n1"}, {"n2"}}, "partition: all nodes on one side have exited"},
-		{"kill", [][]string{{"n1"}}, "kill: n1 does not run; start it with raftlab fault heal"},
-		{"pause", [][]string{{"n2", "n1"}}, "pause: n1 does not run"},
+		{"kill", [][]string{{"n1"}}, "kill: n1 is not running; start it with raftlab fault heal"},
+		{"pause", [][]string{{"n2", "n1"}}, "pause: n1 is not running"},
 		{"pause", [][]string{{"n3"}}, "pause: n3 is already paused"},
 		{"kill", [][]string{{"n3"}}, ""},
 		{"delay", [][]string{{"n1"}}, "delay: all nodes on one side have exited"},

@@ -39,7 +39,7 @@ func (b *Project) Add(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("add: %w; remove it with %s fault heal", err, ownname.Command())
 	}
-	_, err = fmt.Fprintf(b.stdout, "add: %s has joined as a voter at %s\n", node.Name, node.Address)
+	_, err = fmt.Fprintf(b.stdout, "add: %s joined as a voter at %s\n", node.Name, node.Address)
 	return err
 }
 
@@ -63,7 +63,7 @@ func (b *Project) Remove(ctx context.Context, names ...string) error {
 		if len(own) > 0 {
 			advice = "name " + strings.Join(own, " or ")
 		}
-		return fmt.Errorf("%w: the lab removes only members that it has added, because a removed node can return only without its data; %s",
+		return fmt.Errorf("%w: the lab removes only members that it added, because a removed node must lose its data to rejoin; %s",
 			fault.ErrTarget, advice)
 	}
 

@@ -182,7 +182,7 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 	l.inForce = append(l.inForce, injected) // list the fault even if its injection fails, because a part of it may be in force
 	said := fmt.Sprintf("injected %s", nameOf(f))
 	if err = injected.Inject(ctx); err != nil {
-		said = fmt.Sprintf("the injection of %s failed: %v", nameOf(f), err)
+		said = fmt.Sprintf("could not inject %s: %v", nameOf(f), err)
 	}
 	l.tell(said)
 	return said, err
@@ -204,7 +204,7 @@ func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
 	for _, f := range slices.Backward(l.inForce) {
 		_ = f.Observe(ctx) // Observe adds its error to the evidence
 		if err := f.Heal(ctx); err != nil {
-			err = fmt.Errorf("the heal of %s failed: %w", nameOf(f.Fault), err)
+			err = fmt.Errorf("could not heal %s: %w", nameOf(f.Fault), err)
 			said = append(said, err.Error())
 			failed = append(failed, err)
 			left = append(left, f)
@@ -265,7 +265,7 @@ func (l *LiveCluster) forward(w http.ResponseWriter, r *http.Request) {
 			p.Out.Header.Del("Sec-Fetch-Site")
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			http.Error(w, member+" does not answer: "+err.Error(), http.StatusBadGateway)
+			http.Error(w, member+" is not responding: "+err.Error(), http.StatusBadGateway)
 		},
 	}
 	proxy.ServeHTTP(w, r)
@@ -298,7 +298,7 @@ func (s source) View(ctx context.Context, address string) (json.RawMessage, erro
 	defer body.Close()
 	view, err := io.ReadAll(io.LimitReader(body, viewBytesMax))
 	if err == nil && !json.Valid(view) {
-		err = errors.New("the program at this address is not a raftd of this version")
+		err = errors.New("the server at this address is not this version of raftd")
 	}
 	return view, err
 }

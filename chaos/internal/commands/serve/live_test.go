@@ -299,7 +299,7 @@ func TestThePageShowsFaultsThatCannotBeInjectedOrHealed(t *testing.T) {
 	}
 	defer events.Body.Close()
 	lines := bufio.NewScanner(events.Body)
-	for _, c := range []struct{ body, want string }{{`{"do":"kill","node":"n1"}`, "the injection of kill n1 failed: "}, {`{"do":"heal"}`, "the heal of kill n1 failed: "}} {
+	for _, c := range []struct{ body, want string }{{`{"do":"kill","node":"n1"}`, "could not inject kill n1: "}, {`{"do":"heal"}`, "could not heal kill n1: "}} {
 		if code, said := post(t, server.Config.Handler, "/live/faults", c.body, nil); code != http.StatusConflict || !strings.Contains(said, errStuck.Error()) {
 			t.Errorf("the request %s returned %d: %s; want 409 and the error of the cluster", c.body, code, said)
 		}

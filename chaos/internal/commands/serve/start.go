@@ -114,7 +114,7 @@ func (s *Starter) arguments(form url.Values) ([]string, error) {
 	return arguments, nil
 }
 
-var errBusy = errors.New("another run is in progress; wait for its end or stop it")
+var errBusy = errors.New("another run is in progress; wait for it to finish, or stop it")
 
 func (s *Starter) start(form url.Values) error {
 	arguments, err := s.arguments(form)
