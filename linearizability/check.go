@@ -419,7 +419,7 @@ func (r Report) Finding() Finding {
 			f.Operations = e.Operations
 		}
 		if more := len(failing) - 1; more > 0 {
-			f.Reason += fmt.Sprintf(" (and %s more)", plural(more, "key"))
+			f.Reason += fmt.Sprintf(" (and %s)", plural(more, "more key"))
 		}
 	}
 	return f

@@ -125,7 +125,7 @@ func TestTheWorstViolationComesFirst(t *testing.T) {
 	if want := "lost-write resurrected stale-read wrong-refusal no-order-possible"; strings.Join(got, " ") != want {
 		t.Errorf("Failing returned the patterns %v, want %s", got, want)
 	}
-	if got, want := report.Finding().Reason, "k4: lost-write (and 4 keys more)"; got != want {
+	if got, want := report.Finding().Reason, "k4: lost-write (and 4 more keys)"; got != want {
 		t.Errorf("the reason is %q, want %q", got, want)
 	}
 }

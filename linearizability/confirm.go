@@ -117,7 +117,7 @@ func (f *Finding) noteCheckers(keys []KeyReport, noun string) {
 		text += fmt.Sprintf(" (%d with a proposed order)", guided)
 	}
 	if ownOnly > 0 {
-		text += fmt.Sprintf(", %d past its budget by raftlab's own checker", ownOnly)
+		text += fmt.Sprintf(", %d by raftlab's own checker alone (over porcupine's budget)", ownOnly)
 	}
 
 	f.ByPorcupine = checked

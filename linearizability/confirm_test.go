@@ -64,9 +64,9 @@ func TestNoProposedOrderMakesPorcupinePassAViolation(t *testing.T) {
 func TestAFindingSaysWhichCheckerHasDecided(t *testing.T) {
 	long := legal(rand.New(rand.NewPCG(1, 7)).IntN, shape{operations: 10_000})
 	for want, ops := range map[string][]Operation{
-		"FAIL: 1 of 1 key checked by porcupine":                                             read(t, "stale-read").Operations,
-		"PASS: 1 of 1 key checked by porcupine":                                             read(t, "honest-unknown").Operations,
-		"PASS: 0 of 1 key checked by porcupine, 1 past its budget by raftlab's own checker": long,
+		"FAIL: 1 of 1 key checked by porcupine": read(t, "stale-read").Operations,
+		"PASS: 1 of 1 key checked by porcupine": read(t, "honest-unknown").Operations,
+		"PASS: 0 of 1 key checked by porcupine, 1 by raftlab's own checker alone (over porcupine's budget)": long,
 	} {
 		f := Check(t.Context(), ops, Options{}).Finding()
 		if got := string(f.Verdict) + ": " + f.CheckedBy; got != want {

@@ -43,7 +43,7 @@ func banks(credit bool) func(context.Context, []linearizability.Operation, Optio
 			r.Initial, r.InitialGuessed = &text, o.Initial == nil
 		}
 		if r.Verdict == linearizability.Pass && r.InitialGuessed && !readAtStart(ops) {
-			r.withdraw(fmt.Sprintf("no read ended before the first transfer began, so money may have been lost or made before the first read: "+
+			r.withdraw(fmt.Sprintf("no read ended before the first transfer began, so money may have been lost or created before the first read: "+
 				"the verdict is PASS with --initial %d, and FAIL with any other total", b.total))
 		}
 		return r
@@ -78,7 +78,7 @@ func bankCheckers(o Options) ([]Checker, error) {
 		return nil, err
 	}
 	if p.needs.Isolation <= transactions.ReadCommitted {
-		return nil, fmt.Errorf("%s allows wrong totals, so the workload bank has nothing to check; use snapshot-isolation or a stronger level, or the workload transactions", p.name)
+		return nil, fmt.Errorf("%s allows wrong totals, so the bank workload has nothing to check; use snapshot-isolation or stronger, or the transactions workload", p.name)
 	}
 	checkers := []Checker{perKey(conserved, func(ops []linearizability.Operation, f *findings) {
 		b := ledger{known: true, total: bank.Accounts * bank.Balance, accounts: bank.Accounts}

@@ -26,7 +26,7 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 	}}
 	model := cmp.Or(models.Name(o.Model), models.Usual(workload))
 	if !models.Fits(model, workload) {
-		return nil, fmt.Errorf("the model %s cannot judge the workload %s", o.Model, workload)
+		return nil, fmt.Errorf("model %s cannot check the %s workload", o.Model, workload)
 	}
 	if name, special := modelChecks[model]; special {
 		first = modelChecker(name, model)
@@ -169,7 +169,7 @@ func acrossKeys(name string, check func(context.Context, []linearizability.Opera
 		finding := f.result(name, "").finding(count(len(history), "operation") + " on " + count(keys, "key"))
 		finding.Scarce = finding.Verdict == linearizability.Undecided && f.unclear == f.lacking
 		if f.timersChanged && (observer == "acquire" || observer == calls.Exists) {
-			finding.Examined += "; not how long leases last, because faults changed the timers of nodes"
+			finding.Examined += "; lease durations not covered, because faults changed the nodes' timers"
 		}
 		return finding
 	}}
@@ -186,7 +186,7 @@ func (f *findings) eachKey(ctx context.Context, history []linearizability.Operat
 	keys := linearizability.ByKey(history)
 	for i, ops := range keys {
 		if ctx.Err() != nil {
-			f.unclear = fmt.Sprintf("the check ended early, after %d of %d keys: %v", i, len(keys), context.Cause(ctx))
+			f.unclear = fmt.Sprintf("the check stopped after %d of %d keys: %v", i, len(keys), context.Cause(ctx))
 			break
 		}
 		check(ops, f)

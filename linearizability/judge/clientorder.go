@@ -20,7 +20,7 @@ func (a assumptions) judge(ctx context.Context, read reading, o Options) (Result
 		return r, err
 	}
 
-	const advice = "; if threads share the name of a client, leave its field out with --map FIELD=ignore"
+	const advice = "; if threads share a client name, drop that field with --map FIELD=ignore"
 	return inClientOrders(r, read.clientOrders, advice, func(h jepsen.History) (Result, error) {
 		ordered, err := a.read(h, o)
 		if err != nil {
@@ -68,14 +68,14 @@ func inClientOrders[H any](r Result, orders []func() H, advice string, judge fun
 			return r, nil
 		case again.Verdict != linearizability.Pass && isCertain:
 			again.Include(Check{Name: clientOrder, Verdict: linearizability.Pass,
-				Reason: "a client's call follows its last reply, also if both have the same time" + advice})
+				Reason: "a client's call follows its previous reply, even if their timestamps are equal" + advice})
 			return again, nil
 		}
 	}
 
 	if len(orders) > 0 {
-		r.Include(Check{Name: clientOrder, Verdict: linearizability.Pass, Reason: "the times are too coarse to show it, so the order of " +
-			"each client was checked by itself; a finer clock would also show violations that depend on two of them"})
+		r.Include(Check{Name: clientOrder, Verdict: linearizability.Pass, Reason: "the timestamps are too coarse, so each client's order was checked separately; " +
+			"a finer clock would also reveal violations that involve two clients"})
 	}
 	return r, nil
 }

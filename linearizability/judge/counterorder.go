@@ -50,7 +50,7 @@ func linearizableCounters(ctx context.Context, ops []operation, o Options) Resul
 		finding = linearizability.CheckModel(ctx, searched, counterModel(begin), o.Limits, linearizability.ReadOnly(isRead))
 	}
 	if finding.Verdict == linearizability.Undecided {
-		finding.Reason += "; the model counter checks only the bounds, and needs no search"
+		finding.Reason += "; --model counter checks only the bounds and needs no search"
 	}
 	if finding.Verdict == linearizability.Pass {
 		finding.CheckedBy = withUnsearched(finding.CheckedBy, swept)

@@ -20,14 +20,14 @@ func TestOnlyTheCountersOfJepsenKeepItsBounds(t *testing.T) {
 	const returning = `{"op":"add","value":1,"output":1,"call":0,"return":5} {"op":"add","value":1,"output":%d,"call":10,"return":20}`
 	events := "{:process 0 :type :invoke :f :add :value 1}\n" + history("1|read|nil|ok|1", "1|read|nil|ok|0")
 	ask(t, map[string]question{
-		"forwards":             {fmt.Sprintf(records, 1, 1, 2), Options{}, "PASS", "1 without a search"},
+		"forwards":             {fmt.Sprintf(records, 1, 1, 2), Options{}, "PASS", "1 by raftlab's own checker, which needed no search"},
 		"backwards":            {fmt.Sprintf(records, 1, 2, 1), Options{}, "FAIL", "the count had reached 2"},
 		"two amounts":          {fmt.Sprintf(records, 5, 1, 6), Options{}, "PASS", "1 of 1 object checked by porcupine"},
 		"half an amount":       {fmt.Sprintf(records, 5, 1, 3), Options{}, "FAIL", "use --model counter"},
 		"only the bounds":      {fmt.Sprintf(records, 1, 2, 1), Options{Model: "counter"}, "PASS", ""},
-		"Jepsen":               {events, Options{}, "PASS", "--model linearizable-counter demands more"},
+		"Jepsen":               {events, Options{}, "PASS", "--model linearizable-counter is stricter"},
 		"Jepsen, strictly":     {events, Options{Model: linearizableCounter}, "FAIL", ""},
-		"Jepsen with a rule":   {strings.ReplaceAll(events, "}", " :node 1}"), Options{Map: "node=ignore"}, "PASS", "demands more"},
+		"Jepsen with a rule":   {strings.ReplaceAll(events, "}", " :node 1}"), Options{Map: "node=ignore"}, "PASS", "is stricter"},
 		"other fields":         {strings.ReplaceAll(events, ":process", ":worker"), Options{Map: "worker=client"}, "FAIL", ""},
 		"other types":          {strings.ReplaceAll(events, ":invoke", ":begin"), Options{Map: "type:begin=invoke"}, "FAIL", ""},
 		"op in the place of f": {strings.ReplaceAll(events, ":f ", ":op "), Options{}, "FAIL", ""},

@@ -10,7 +10,7 @@ import (
 	"raftlab/linearizability"
 )
 
-const unchanged = "no operation changed anything that a result could show, so the checks could not find a violation"
+const unchanged = "no operation made an observable change, so the checks could not find a violation"
 
 // effective reports whether the checks had a change to examine: a result shows a change, or a change was acknowledged before a successful
 // read of its key began. An operation of unknown outcome alone proves nothing, because a system that ignores every request can give the same history.

@@ -51,7 +51,7 @@ func (f *findings) addAtEnd(e ending, pattern linearizability.Pattern, shownBy *
 	}
 	switch {
 	case e.waited < wait:
-		f.unclear = fmt.Sprintf("%s, but the final reads ended before the %v that the nodes have to agree", sentence, wait)
+		f.unclear = fmt.Sprintf("%s, but the final reads ended before the convergence deadline of %v", sentence, wait)
 		if n := len(f.unsettled); n == 0 || f.unsettled[n-1] != shownBy.Key {
 			f.unsettled = append(f.unsettled, shownBy.Key)
 		}
@@ -60,7 +60,7 @@ func (f *findings) addAtEnd(e ending, pattern linearizability.Pattern, shownBy *
 	case wait > 0:
 		f.add(pattern, shownBy, others, "%s, after a wait of %v", sentence, wait)
 	case pattern == diverged && len(e.reads) > 0:
-		f.unclear = sentence + ", but the run did not wait until the nodes agree; repeat it with --model"
+		f.unclear = sentence + ", but the run did not wait for the nodes to converge; rerun it with --model"
 	default:
 		f.add(pattern, shownBy, others, "%s", sentence)
 	}

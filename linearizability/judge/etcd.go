@@ -106,8 +106,8 @@ func (r *etcdReport) describe(clients map[*etcd.Operation]string) {
 
 func (r *etcdReport) judge(ctx context.Context, o Options) (Result, error) {
 	if o.Model+o.Level+o.Ignore+o.Map != "" || o.Initial != nil {
-		return Result{}, errors.New("a report of etcd's robustness tests is checked whole, against the model of etcd; " +
-			"leave out --model, --level, --initial, --ignore and --map")
+		return Result{}, errors.New("an etcd robustness report is checked as a whole against etcd's model; " +
+			"omit --model, --level, --initial, --ignore and --map")
 	}
 
 	all := r.history.Operations
@@ -130,7 +130,7 @@ func (r *etcdReport) judge(ctx context.Context, o Options) (Result, error) {
 	}
 	result.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: "the watches of etcd's robustness tests, and their data directories"})
 	if r.history.Torn != "" {
-		result.withdraw("the report is cut off, and the missing part could contain a violation or explain one: " + r.history.Torn)
+		result.withdraw("the report is truncated, and the missing part could contain a violation or explain one: " + r.history.Torn)
 	}
 	return result, nil
 }

@@ -91,12 +91,12 @@ func TestAnIncompleteOrUnknownReportOfEtcdGetsNoVerdict(t *testing.T) {
 	ask(t, map[string]question{
 		"an array":        {array + "]", Options{}, "PASS", ""},
 		"an open array":   {array, Options{}, "UNKNOWN", "not closed"},
-		"cut off":         {whole + `{"Input":`, Options{}, "UNKNOWN", "cut off"},
+		"cut off":         {whole + `{"Input":`, Options{}, "UNKNOWN", "truncated"},
 		"no empty store":  {withoutStart, Options{}, "UNKNOWN", "earlier writes may be missing"},
 		"another request": {afterTwoWrites(etcdRequest("move", "", `"Revision":3`)), Options{}, "REFUSED", `line 3: the request type "move" is not known`},
 		"another step":    {afterTwoWrites(etcdWrite(4, `{"Type":"swap"}`)), Options{}, "REFUSED", `line 3: the step "swap"`},
 		"no revision":     {afterTwoWrites(etcdTxn("", "", etcdPut("x", "4", 0))), Options{}, "REFUSED", "neither a Revision nor an Error"},
-		"an option":       {whole, Options{Ignore: "range-of-keys"}, "REFUSED", "leave out --model"},
+		"an option":       {whole, Options{Ignore: "range-of-keys"}, "REFUSED", "omit --model"},
 	})
 }
 

@@ -96,7 +96,7 @@ func (r Recorded) compareWithSeparateTests(ctx context.Context, joined *Result, 
 				return
 			}
 		}
-		withdraw("each alone is correct", linearizability.Pass)
+		withdraw("each is correct on its own", linearizability.Pass)
 	}
 }
 

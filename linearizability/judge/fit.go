@@ -20,7 +20,7 @@ const (
 	anyValue
 )
 
-var errAssumed = errors.New("a history of raftlab has only one reading, so nothing can be assumed or ignored")
+var errAssumed = errors.New("a raftlab history is unambiguous, so --assume and --ignore do not apply")
 
 // fit returns an error if an option has no meaning for the history, or if the model lacks one of its functions. Otherwise the verdict would
 // be about another question than the one that the user asked.
@@ -32,7 +32,7 @@ func (o Options) fit(m model, ops []linearizability.Operation) error {
 		_, err := strconv.ParseInt(*o.Initial, 10, 64)
 		switch {
 		case m.begins == nothing:
-			return fmt.Errorf("the model %s always begins in the same state, so it cannot have the initial value %q", m.name, *o.Initial)
+			return fmt.Errorf("model %s always starts in the same state, so it cannot have the initial value %q", m.name, *o.Initial)
 		case m.begins == wholeNumber && err != nil:
 			return fmt.Errorf("the initial value of the model %s must be a whole number, not %q", m.name, *o.Initial)
 		}
@@ -47,10 +47,10 @@ func (o Options) fit(m model, ops []linearizability.Operation) error {
 		function = other.Origin.Function
 	}
 	if o.Model == "" {
-		return fmt.Errorf("the function %s of the history does not fit the model %s, which its other functions show, and no model has them all: %s",
+		return fmt.Errorf("operation %s does not fit model %s, which the history's other operations imply, and no model has them all: %s",
 			function, m.name, other.Name())
 	}
-	return fmt.Errorf("the function %s of the history does not fit the model %s: %s; leave out the model, or name another one", function, o.Model, m.about)
+	return fmt.Errorf("operation %s does not fit model %s: %s; omit --model or choose another", function, o.Model, m.about)
 }
 
 // stranger returns an operation that may have happened, and that the model does not have. The kind of a read follows from the writes
@@ -87,7 +87,7 @@ var ofTransactions = []string{"", "transactions", "txn", "list-append", "rw-regi
 func (o Options) fitTransactions() error {
 	switch {
 	case !slices.Contains(ofTransactions, o.Model):
-		return fmt.Errorf("the history consists of transactions, so it cannot be judged as the model %s; an isolation level says what the database promises", o.Model)
+		return fmt.Errorf("the history consists of transactions, so it cannot be checked against model %s; use --level to state the database's guarantee", o.Model)
 	case o.Assume+o.Ignore+o.Map != "":
 		return errAssumed
 	case o.Initial != nil:

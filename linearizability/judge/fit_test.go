@@ -13,10 +13,10 @@ func TestAnOptionThatDoesNotFitTheHistoryIsRefused(t *testing.T) {
 	add, mutex := history("0|add|1|ok|1", "1|read|nil|ok|#{1}"), history("0|acquire|nil|ok|nil", "0|release|nil|ok|nil")
 	count, bank := history("0|add|1|ok|1", "1|read|nil|ok|1"), history("0|read|nil|ok|{0 10}")
 	for _, c := range []struct{ text, model, initial, says string }{
-		{write, "lists", "", "the function write of the history does not fit the model lists"},
-		{write, "mutex", "", "the function write of the history does not fit the model mutex"},
-		{write, "bank", "", "the function write of the history does not fit the model bank"},
-		{mutex, "lock", "", "the function acquire of the history does not fit the model lock: locks with leases"},
+		{write, "lists", "", "operation write does not fit model lists"},
+		{write, "mutex", "", "operation write does not fit model mutex"},
+		{write, "bank", "", "operation write does not fit model bank"},
+		{mutex, "lock", "", "operation acquire does not fit model lock: locks with leases"},
 		{txn, "registers", "", "the history consists of transactions"},
 		{txn, "", "0", "empty at the start"},
 		{add, "", "3", "cannot have the initial value"},
@@ -50,14 +50,14 @@ func TestTheModelMustHaveEveryFunctionOfTheHistory(t *testing.T) {
 	list := []string{"0|append|1|ok|1", "0|append|2|ok|2"}
 	then := func(first []string, more ...string) string { return history(slices.Concat(first, more)...) }
 	ask(t, map[string]question{
-		"a cas beside append":    {then(text, `0|cas|["z" "c"]|ok|["z" "c"]`, `0|get|nil|ok|"c"`), Options{}, "REFUSED", "the function cas"},
+		"a cas beside append":    {then(text, `0|cas|["z" "c"]|ok|["z" "c"]`, `0|get|nil|ok|"c"`), Options{}, "REFUSED", "operation cas"},
 		"a delete beside append": {then(text, "0|delete|nil|ok|nil", `0|get|nil|ok|""`), Options{}, "PASS", ""},
 		"a lost delete":          {then(text, "0|delete|nil|ok|nil", `0|get|nil|ok|"ab"`), Options{}, "FAIL", ""},
-		"a counter's delete":     {then(count, "0|delete|nil|ok|nil", "0|get|nil|ok|1"), Options{}, "REFUSED", "the function delete"},
+		"a counter's delete":     {then(count, "0|delete|nil|ok|nil", "0|get|nil|ok|1"), Options{}, "REFUSED", "operation delete"},
 		"one that failed":        {then(count, "0|delete|nil|fail|nil", "0|get|nil|ok|1"), Options{}, "PASS", ""},
-		"a named model":          {history("0|add|1|ok|1", "0|delete|nil|ok|nil", "0|read|nil|ok|#{1}"), Options{Model: "sets"}, "REFUSED", "the function delete"},
-		"a bank's write":         {history("0|read|nil|ok|{0 10}", "0|enqueue|1|ok|1"), Options{}, "REFUSED", "the function enqueue"},
-		"a queue's read":         {history("0|enqueue|1|ok|1", "0|read|nil|ok|[2]"), Options{Model: "queue"}, "REFUSED", "the function read"},
+		"a named model":          {history("0|add|1|ok|1", "0|delete|nil|ok|nil", "0|read|nil|ok|#{1}"), Options{Model: "sets"}, "REFUSED", "operation delete"},
+		"a bank's write":         {history("0|read|nil|ok|{0 10}", "0|enqueue|1|ok|1"), Options{}, "REFUSED", "operation enqueue"},
+		"a queue's read":         {history("0|enqueue|1|ok|1", "0|read|nil|ok|[2]"), Options{Model: "queue"}, "REFUSED", "operation read"},
 		"a list with get":        {then(list, "0|get|nil|ok|[1 2]"), Options{}, "PASS", ""},
 		"a wrong list with get":  {then(list, "0|get|nil|ok|[2 1]"), Options{}, "FAIL", ""},
 	})

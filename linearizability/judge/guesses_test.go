@@ -75,7 +75,7 @@ func TestNoVerdictRestsOnAnOrderThatTheTimesDoNotShow(t *testing.T) {
 		"by times":       {overlap, Options{Assume: "time-order"}, "PASS", ""},
 		"by lines":       {overlap, Options{Assume: "line-order"}, "FAIL", ""},
 		"both":           {overlap, Options{Assume: "line-order,time-order"}, "REFUSED", "contradict"},
-		"misspelt":       {overlap, Options{Assume: "times"}, "REFUSED", "must be one of time-order"},
+		"misspelt":       {overlap, Options{Assume: "times"}, "REFUSED", "use one of time-order"},
 		"equal times":    {timed(old, 10, 20, 800, 840, 840, 860), Options{}, "UNKNOWN", "PASS with --assume time-order"},
 		"wrong in both":  {timed(history("0|write|1|ok|1", "0|write|2|ok|2", "1|read|nil|ok|1", "2|read|nil|ok|2"), 10, 20, 30, 40, 800, 840, 820, 860), Options{}, "FAIL", ""},
 		"wrong by times": {timed(history("0|write|1|ok|1", "1|read|nil|ok|1", "0|write|2|ok|2"), 10, 20, 850, 860, 820, 840), Options{}, "REFUSED", sort},

@@ -109,7 +109,7 @@ func (r *Result) doubtGuess(ops []linearizability.Operation, otherwise string) {
 	// Maelstrom's name for the error 20 of its key-value workload, as its histories have it.
 	absent := func(op linearizability.Operation) bool { return strings.Contains(op.Error, "key-does-not-exist") }
 	if *r.Initial != "0" || slices.ContainsFunc(ops, absent) {
-		r.withdraw(fmt.Sprintf("the first reads return %s before any client has written it: the verdict is PASS with --initial %[1]s, and FAIL with --initial %s", *r.Initial, otherwise))
+		r.withdraw(fmt.Sprintf("the first reads return %s before any client wrote it: the verdict is PASS with --initial %[1]s, and FAIL with --initial %s", *r.Initial, otherwise))
 	}
 }
 

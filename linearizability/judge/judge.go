@@ -142,7 +142,7 @@ func historyByTimes(ctx context.Context, h linearizability.History, o Options) (
 	case m.name == "bank" || m.name == "credit-bank":
 		_, err = bankCheckers(o)
 	default:
-		err = fmt.Errorf("the history has no transactions, so it cannot be judged by the isolation level %s", o.Level)
+		err = fmt.Errorf("the history has no transactions, so it cannot be checked against isolation level %s", o.Level)
 	}
 	if err == nil {
 		err = o.fit(m, h.Operations)
@@ -179,10 +179,10 @@ func historyByTimes(ctx context.Context, h linearizability.History, o Options) (
 		r.requireReads(h.Operations, o)
 	}
 	if r.Verdict == linearizability.Pass && m.name == "counter" && o.Model == "" && !ofRun {
-		r.Checks[0].Reason += "; these are the bounds of Jepsen, and --model " + linearizableCounter + " demands more"
+		r.Checks[0].Reason += "; these are Jepsen's bounds, and --model " + linearizableCounter + " is stricter"
 	}
 	if h.Torn != "" {
-		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is cut off, and the missing part could contain a violation: " + h.Torn})
+		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is truncated, and the missing part could contain a violation: " + h.Torn})
 	}
 	return r, nil
 }
@@ -211,11 +211,11 @@ func (r *Result) tryWeaker(ctx context.Context, h linearizability.History, o Opt
 	case again.Verdict == linearizability.Fail && !marked:
 		return
 	case again.Verdict == linearizability.Fail:
-		r.Reason += fmt.Sprintf("; the history is wrong as the model %s too: %s", o.Model, again.Reason)
+		r.Reason += fmt.Sprintf("; the history also violates model %s: %s", o.Model, again.Reason)
 	case again.Verdict == linearizability.Pass:
-		r.Reason += fmt.Sprintf("; the history is correct as the model %s: if the system promises no more, use --model %[1]s", o.Model)
+		r.Reason += fmt.Sprintf("; the history satisfies model %s: if that is all the system guarantees, use --model %[1]s", o.Model)
 	default:
-		r.Reason += fmt.Sprintf("; the model %s finds no violation, but cannot decide: if the system promises no more, use --model %[1]s",
+		r.Reason += fmt.Sprintf("; model %s finds no violation but is inconclusive: if that is all the system guarantees, use --model %[1]s",
 			o.Model)
 	}
 	r.Checks[len(r.Checks)-1].Reason = r.Reason
@@ -224,7 +224,7 @@ func (r *Result) tryWeaker(ctx context.Context, h linearizability.History, o Opt
 	case marked:
 		r.withdraw("the file marks final reads, as for a system whose other reads may be stale: " + both)
 	case o.test == testPassed:
-		r.withdraw("results.edn says that the test has passed, so it may promise less: " + both)
+		r.withdraw("results.edn says that the test passed, so it may expect a weaker guarantee: " + both)
 	}
 }
 
@@ -251,7 +251,7 @@ func (r *Result) requireReads(ops []linearizability.Operation, o Options) {
 	}
 	if reads > 0 {
 		r.Include(Check{Name: "reads", Verdict: linearizability.Undecided,
-			Reason: fmt.Sprintf("the history has %s, but each has failed or has an unknown outcome, so the checks could not find a stale read", count(reads, "read"))})
+			Reason: fmt.Sprintf("the history has %s, but each failed or has an unknown outcome, so the checks could not find a stale read", count(reads, "read"))})
 	}
 }
 

@@ -93,11 +93,11 @@ func TestEachModelPassesACorrectHistoryAndFindsAViolation(t *testing.T) {
 func TestAHistoryWithoutSuccessfulWritesOrReadsIsUnknownWithItsReason(t *testing.T) {
 	for text, want := range map[string]string{
 		history("0|write|1|fail|1", "1|read|nil|ok|nil"):    "no write succeeded",
-		history("0|add|1|fail|1", "1|read|nil|ok|#{}"):      "no operation changed anything",
+		history("0|add|1|fail|1", "1|read|nil|ok|#{}"):      "no operation made an observable change",
 		history("0|add|1|ok|1", "1|read|nil|ok|nil"):        "no operation returned a result",
-		history("0|read|nil|ok|{0 10}"):                     "no operation changed anything",
+		history("0|read|nil|ok|{0 10}"):                     "no operation made an observable change",
 		history("0|write|1|ok|1"):                           "no operation returned a result",
-		history("0|write|1|ok|1", "1|read|nil|ok|1") + "{:": "the history is cut off",
+		history("0|write|1|ok|1", "1|read|nil|ok|1") + "{:": "the history is truncated",
 	} {
 		if r := judgeText(t, "history.edn", text, Options{}); r.Verdict != linearizability.Undecided || !strings.Contains(r.Reason, want) {
 			t.Errorf("the verdict is %s with the reason %q, want UNKNOWN with %q for\n%s", r.Verdict, r.Reason, want, text)

@@ -76,7 +76,7 @@ func (o Options) initialAs(read mapping.Reading) Options {
 func (r Recorded) compareMappings(ctx context.Context, result *Result, doubts []mapping.Doubt, o Options) error {
 	for _, d := range worthTrying(doubts, result.Verdict) {
 		if !r.canScanAgain() {
-			result.withdraw(fmt.Sprintf("%s, and the text cannot be read a second time; give files in the place of pipes", d.Place))
+			result.withdraw(fmt.Sprintf("%s, and the text cannot be read a second time; pass files instead of pipes", d.Place))
 			return nil
 		}
 

@@ -167,7 +167,7 @@ func TestVersionsInTheRightOrderNeedNoSearch(t *testing.T) {
 	text := inTurn(`put a "ver":1`, `put b "error":"EOF"`, `put c "error":"EOF"`, `get c "ver":3`, `put d "ver":4`, `put e "ver":5`)
 	counted := Options{Map: "ver=version"}
 	ask(t, map[string]question{
-		"in order":          {text, counted, "PASS", "1 without a search"},
+		"in order":          {text, counted, "PASS", "1 by raftlab's own checker, which needed no search"},
 		"against real time": {strings.NewReplacer(`"ver":4`, `"ver":5`, `"ver":5`, `"ver":4`).Replace(text), counted, "FAIL", ""},
 		"a gap too many":    {strings.Replace(text, `"ver":5`, `"ver":6`, 1), counted, "FAIL", ""},
 	})

@@ -35,19 +35,19 @@ func allModels() []model {
 		{"g-counter", "the final reads show the sum of the additions; other reads may be stale", eventualCounters, kinds{"add"}, wholeNumber},
 		{"lists", "each list is linearizable", checked("lists"), kinds{"append"}, nothing},
 		{"sets", "each set is linearizable", checked("sets"), kinds{"add"}, nothing},
-		{"eventual-set", "an added element appears in the end and stays; reads may be stale", eventualSets, kinds{"add"}, nothing},
+		{"eventual-set", "an added element eventually appears and stays; reads may be stale", eventualSets, kinds{"add"}, nothing},
 		{"final-set", "the last read shows each added element; other reads do not count", finalSets, kinds{"add"}, nothing},
 		{"queue", "first in, first out, each element once", checked("queue"), kinds{"enqueue", "dequeue"}, nothing},
 		{"unordered-queue", "each element once, in any order", unorderedQueues(false), kinds{"enqueue", "dequeue"}, nothing},
 		{"at-least-once-queue", "each element once or more, in any order", unorderedQueues(true), kinds{"enqueue", "dequeue"}, nothing},
 		{"lock", "locks with leases and fencing tokens", checked("lock"), kinds{"acquire", "release", calls.Await, calls.Renew, calls.FencedWrite}, nothing},
-		{"lease", "keys expire, not early and not much too late", checked("lease"), kinds{calls.Grant, calls.Refresh, calls.Exists}, nothing},
+		{"lease", "keys expire neither early nor very late", checked("lease"), kinds{calls.Grant, calls.Refresh, calls.Exists}, nothing},
 		{"watch", "each stream has all events of its feed in order", checked("watch"), kinds{calls.Change, calls.ChangeMany, calls.Watch}, nothing},
 		{"versions", "a read at a position shows the changes up to it", checked("versions"), kinds{calls.Change, calls.ChangeMany, calls.ChangeAt, calls.ReadAt}, nothing},
-		{"trees", "each reply of raftd fits a replay of the updates in the order of their indexes", checked("trees"), kinds{calls.Update, calls.Query, calls.QueryStale}, nothing},
+		{"trees", "every raftd reply matches a replay of the updates in index order", checked("trees"), kinds{calls.Update, calls.Query, calls.QueryStale}, nothing},
 		{"ids", "each id is unique", checked("ids"), kinds{"generate"}, nothing},
-		{"bank", "transfers keep the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
-		{"credit-bank", "transfers keep the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
+		{"bank", "transfers conserve the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
+		{"credit-bank", "transfers conserve the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
 	}
 }
 
@@ -76,7 +76,7 @@ func modelOf(ops []linearizability.Operation, name string) (model, error) {
 		for _, m := range all {
 			names = append(names, m.name)
 		}
-		return model{}, fmt.Errorf("the model %q is not known; it must be one of %s", name, strings.Join(names, ", "))
+		return model{}, fmt.Errorf("unknown model %q; use one of %s", name, strings.Join(names, ", "))
 	}
 	return all[i], nil
 }
@@ -119,7 +119,7 @@ func shown(ops []linearizability.Operation) (string, error) {
 		}
 		known = append(known, fmt.Sprintf("%s %v", m.name, functions))
 	}
-	return "", fmt.Errorf("no workload has all of the functions %v; the workloads are %s", slices.Sorted(maps.Keys(uses)), strings.Join(known, ", "))
+	return "", fmt.Errorf("no workload has all of the operations %v; the workloads are %s", slices.Sorted(maps.Keys(uses)), strings.Join(known, ", "))
 }
 
 // byFunctions are the models that the functions of a history can show without its results.

@@ -57,10 +57,10 @@ func TestAChangeThatNoResultCanShowIsNoEvidence(t *testing.T) {
 		{"", "txn|[[:append 1 1]]|%s|[[:append 1 1]]", "txn|[[:r 1 nil]]|ok|[[:r 1 nil]]", "txn|[[:r 1 nil]]|ok|[[:r 1 [1]]]"},
 	} {
 		o, maybe := Options{Model: c.model}, "0|"+fmt.Sprintf(c.change, "info")
-		mustBe(t, unknown, "no operation changed anything", o, "1|"+c.nothing, maybe, "1|"+c.nothing)
+		mustBe(t, unknown, "no operation made an observable change", o, "1|"+c.nothing, maybe, "1|"+c.nothing)
 		mustBe(t, pass, "", o, "1|"+c.nothing, maybe, "1|"+c.shown)
 	}
-	mustBe(t, unknown, "no operation changed anything", Options{}, "1|read|nil|ok|[]", "0|broadcast|1|ok|1")
+	mustBe(t, unknown, "no operation made an observable change", Options{}, "1|read|nil|ok|[]", "0|broadcast|1|ok|1")
 }
 
 func TestABalanceOfNilFailsAndAnUnclearReadHidesNoViolation(t *testing.T) {

@@ -64,7 +64,7 @@ func assumed(list string) (assumptions, error) {
 	}
 	for _, word := range words(list) {
 		if !slices.Contains(known, word) {
-			return nil, fmt.Errorf("the assumption %q is not known; it must be one of %s", word, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown assumption %q; use one of %s", word, strings.Join(known, ", "))
 		}
 	}
 	return a, nil

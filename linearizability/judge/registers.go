@@ -50,7 +50,7 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 		r.Reason += "; violations: " + counted(r.Violations)
 	}
 	if r.Verdict == linearizability.Fail && o.Initial == nil && !o.beginsEmpty && r.Violations[linearizability.NeverWritten] > 0 {
-		r.Reason += "; if the registers did not begin empty, give their first value with --initial"
+		r.Reason += "; if the registers did not start empty, set their initial value with --initial"
 	}
 	about := cmp.Or(r.Reason, f.Examined)
 	if r.InitialGuessed {

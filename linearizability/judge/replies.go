@@ -176,14 +176,14 @@ func (m keyModel) check(ctx context.Context, ops []operation, limits linearizabi
 
 	if worst.Verdict == linearizability.Pass {
 		worst.CheckedBy = withUnsearched(worst.CheckedBy, len(byKey)-searched)
-		worst.Examined = "the versions and the results of writes fit; " + worst.CheckedBy
+		worst.Examined = "versions and write results are consistent; " + worst.CheckedBy
 	}
 	return worst
 }
 
 // withUnsearched says who has checked the keys, given the text for those that needed a search.
 func withUnsearched(searched string, others int) string {
-	return fmt.Sprintf("%s, %d without a search by raftlab's own checker", cmp.Or(searched, "0 keys checked by porcupine"), others)
+	return fmt.Sprintf("%s, %d by raftlab's own checker, which needed no search", cmp.Or(searched, "0 keys checked by porcupine"), others)
 }
 
 // appendAnswered appends the operations that show or may change their key. A write that was refused for its version is one of them.

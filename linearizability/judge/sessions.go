@@ -20,7 +20,7 @@ func repeated(_ context.Context, history []linearizability.Operation) linearizab
 	}
 	f := linearizability.Finding{Verdict: linearizability.Pass, Examined: fmt.Sprintf("%d writes were sent more than once, and %d of them succeeded", again, answered)}
 	if answered == 0 {
-		f.Verdict, f.Reason = linearizability.Undecided, "no repeated write succeeded, so the run did not test repeated writes"
+		f.Verdict, f.Reason = linearizability.Undecided, "no retried write succeeded, so the run did not test retries"
 	}
 	return f
 }

@@ -71,13 +71,13 @@ const (
 func (r *Result) compareWithTest(o Options) {
 	switch {
 	case r.Verdict == linearizability.Fail && o.unclearLevels != "":
-		r.withdraw(fmt.Sprintf("jepsen.log names the levels %s, which are not one level of raftlab; name one with --level", o.unclearLevels))
+		r.withdraw(fmt.Sprintf("jepsen.log names the levels %s, which match no single raftlab level; choose one with --level", o.unclearLevels))
 	case r.Verdict != linearizability.Pass || o.test != testFailed:
 	case r.InitialGuessed:
-		r.withdraw(fmt.Sprintf("results.edn says that the test has failed, and the history is correct only if it began with %s, "+
+		r.withdraw(fmt.Sprintf("results.edn says that the test failed, and the history is correct only if it began with %s, "+
 			"as the first reads show; say how it began with --initial", *r.Initial))
 	default:
 		r.Include(Check{Name: "store directory", Verdict: linearizability.Pass,
-			Reason: "results.edn says that the test has failed, perhaps by a rule that this model does not have"})
+			Reason: "results.edn says that the test failed, perhaps by a rule that this model does not have"})
 	}
 }

@@ -25,7 +25,7 @@ func TestAStoreDirectoryAnswersWhatItsHistoryLeavesOpen(t *testing.T) {
 	}{
 		"keys begin absent":   {"-w lin-kv --bin a", "", question{zero, Options{}, "FAIL", "Maelstrom's workload lin-kv"}},
 		"the long option":     {`--bin "a -w echo" --workload=lin-kv`, "", question{zero, Options{}, "FAIL", ""}},
-		"an option wins":      {"-w lin-kv --bin a", failed, question{zero, Options{Initial: new("0")}, "PASS", "says that the test has failed"}},
+		"an option wins":      {"-w lin-kv --bin a", failed, question{zero, Options{Initial: new("0")}, "PASS", "says that the test failed"}},
 		"another test":        {"-w lin-kv", "", question{zero, Options{}, "PASS", ""}},
 		"a disputed guess":    {"", failed, question{zero, Options{}, "UNKNOWN", "say how it began with --initial"}},
 		"a confirmed guess":   {"", passed, question{zero, Options{}, "PASS", ""}},
@@ -38,7 +38,7 @@ func TestAStoreDirectoryAnswersWhatItsHistoryLeavesOpen(t *testing.T) {
 		"a disputed model": {"", passed, question{set, Options{}, "UNKNOWN", "PASS with --model eventual-set"}},
 		"a level":          {"--consistency-models read-committed", "", question{old, Options{}, "PASS", "names the level read-committed"}},
 		"two levels":       {"--consistency-models serializable,strict-serializable", "", question{old, Options{}, "FAIL", ""}},
-		"an unknown level": {"--consistency-models causal", "", question{old, Options{}, "UNKNOWN", "name one with --level"}},
+		"an unknown level": {"--consistency-models causal", "", question{old, Options{}, "UNKNOWN", "choose one with --level"}},
 		"a given level":    {"--consistency-models serializable", "", question{old, Options{Level: strictest}, "FAIL", ""}},
 		"no model":         {"-w kafka --bin a", "", question{old, Options{}, "REFUSED", "no model for Maelstrom's workload kafka"}},
 	} {
@@ -71,7 +71,7 @@ func TestAStaleReadIsNoViolationIfTheFileMarksFinalReads(t *testing.T) {
 	counter, set := history("0|add|4|ok|4", "1|read|nil|ok|0"), history("0|add|4|ok|4", "1|read|nil|ok|#{}")
 	ask(t, map[string]question{
 		"a counter, timed out": {counter + final("info", "nil"), Options{}, "UNKNOWN", "UNKNOWN with --model g-counter"},
-		"a counter, lost":      {counter + final("ok", "0"), Options{}, "FAIL", "wrong as the model g-counter too"},
+		"a counter, lost":      {counter + final("ok", "0"), Options{}, "FAIL", "also violates model g-counter"},
 		"a set":                {set + final("ok", "#{4}"), Options{}, "UNKNOWN", "PASS with --model eventual-set"},
 		"a set, failed":        {set + final("fail", "nil"), Options{}, "UNKNOWN", "UNKNOWN with --model eventual-set"},
 		"an eventual set":      {set + final("info", "nil"), Options{Model: "eventual-set"}, "UNKNOWN", "no final read succeeded"},

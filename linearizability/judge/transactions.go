@@ -135,7 +135,7 @@ func recordedTransactions(ctx context.Context, recorded linearizability.History,
 // cutOff adds the verdict UNKNOWN if the history is torn.
 func (r Result) cutOff(torn string) Result {
 	if torn != "" {
-		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is cut off, and the missing part could contain a violation: " + torn})
+		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is truncated, and the missing part could contain a violation: " + torn})
 	}
 	return r
 }
@@ -249,7 +249,7 @@ func (i *Isolation) Lines() (lines []string) {
 			}
 			// The names of the levels differ between databases: REPEATABLE READ of PostgreSQL is snapshot isolation.
 			if held, ok := i.report.Holds(transactions.RealTime); ok && held > transactions.ReadUncommitted && a.Breaks.Order == transactions.Plain {
-				others = append(others, fmt.Sprintf("if the database promises only %s, use --level strong-%[1]s: strong- also demands the order of real time, without which lost writes can pass", held))
+				others = append(others, fmt.Sprintf("if the database guarantees only %s, use --level strong-%[1]s: strong- also requires real-time order, without which lost writes can pass", held))
 			}
 		case told[story]:
 		case slices.ContainsFunc(i.level.demanded(), func(l transactions.Level) bool { return l.Includes(a.Breaks) }):

@@ -10,7 +10,7 @@
 //
 // # Mappings
 //
-// A rule has one of these forms; `raftlab check --help-all` lists the meanings.
+// A rule has one of these forms; `raftlab help histories` lists the meanings.
 //
 //	FIELD=MEANING       bucket=key; several fields can make up the key
 //	FIELD:WORD=MEANING  op:3=cas, status:stored=ok; for an error, a part of its text is enough
