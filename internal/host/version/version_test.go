@@ -1,9 +1,37 @@
 package version
 
 import (
+	"os"
+	"regexp"
 	"runtime/debug"
 	"testing"
 )
+
+func TestTheVersionIsTheReleaseNumberWithAnyKnownCommit(t *testing.T) {
+	for build, want := range map[string]string{
+		"(devel)":                            Number,
+		"v" + Number:                         Number,
+		"0123456789ab+changes":               Number + " (0123456789ab+changes)",
+		"v0.0.0-20270108120000-0123456789ab": Number + " (0123456789ab)",
+	} {
+		got := withBuild(build)
+		if got != want {
+			t.Errorf("the build %s has the version %q, want %q", build, got, want)
+		}
+	}
+}
+
+func TestTheChangelogBeginsWithThisRelease(t *testing.T) {
+	changelog, err := os.ReadFile("../../../harness/docs/CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	newest := regexp.MustCompile(`(?m)^## \S+`).Find(changelog)
+	if string(newest) != "## "+Number {
+		t.Errorf("the changelog begins with %q, want the release %s", newest, Number)
+	}
+}
 
 func TestEachWayToBuildHasItsVersion(t *testing.T) {
 	commit := debug.BuildSetting{Key: "vcs.revision", Value: "0123456789abcdef"}
