@@ -24,7 +24,7 @@ const (
 func Read(name, arch string) ([]byte, error) {
 	program, err := read(name, arch)
 	if err != nil {
-		return nil, fmt.Errorf("this raftlab carries no %s for linux/%s (`make install PROCESSORS='amd64 arm64'` adds both processors): %w", name, arch, err)
+		return nil, fmt.Errorf("this raftlab has no embedded %s for linux/%s (`make install PROCESSORS='amd64 arm64'` embeds both architectures): %w", name, arch, err)
 	}
 	return program, nil
 }

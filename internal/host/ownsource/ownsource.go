@@ -249,7 +249,7 @@ func runGo(ctx context.Context, dir string, env []string, args ...string) (strin
 	output, err := command.Output()
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
-		err = errors.New("PATH has no go, which compiles raftd and the agent; a raftlab from `make install` needs none")
+		err = errors.New("go is not in PATH, but is needed to compile raftd and the agent; a raftlab from `make install` works without it")
 	case err != nil:
 		err = fmt.Errorf("go %s: %w: %s", args[0], err, bytes.TrimSpace(complaint.Bytes()))
 	}

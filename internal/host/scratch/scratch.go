@@ -184,7 +184,7 @@ func Running(owner string) (pid int, running bool) {
 // has ended.
 func Advice(run, owner, clean string) string {
 	if pid, running := Running(owner); running {
-		return fmt.Sprintf("run %s is active (process %d); wait for its end", run, pid)
+		return fmt.Sprintf("run %s is active (process %d); wait for it to finish", run, pid)
 	}
-	return fmt.Sprintf("run %s may still be active, perhaps on another machine; wait for its end; if it has ended: %s", run, clean)
+	return fmt.Sprintf("run %s may still be active, perhaps on another machine; wait for it to finish; if it has ended: %s", run, clean)
 }

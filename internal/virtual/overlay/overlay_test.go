@@ -12,7 +12,10 @@ import (
 	"raftlab/internal/testenv"
 )
 
+// stdSource returns the source of the standard library, and skips the test unless the patches are made for this release of Go.
 func stdSource(t *testing.T) string {
+	_, unsupported := Release(t.Context())
+	testenv.Require(t, unsupported)
 	root, err := output(exec.Command("go", "env", "GOROOT"))
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +94,7 @@ func TestOnlyTheLineGoOfAModuleDemandsAnotherRelease(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("GOTOOLCHAIN", "auto")
 
-	for lines, want := range map[string]string{"go 1.27\ntoolchain go1.99.0": supported, "go 1.99.0": "go.mod demands go1.99; use containers"} {
+	for lines, want := range map[string]string{"go 1.27\ntoolchain go1.99.0": supported, "go 1.99.0": "go.mod requires go1.99; use containers"} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module m\n"+lines+"\n"), 0o644); err != nil {
 			t.Fatal(err)

@@ -45,7 +45,7 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 
 	demanded, _ := ask(nil, "list", "-m", "-f", "go{{.GoVersion}}") // fails outside of a module, where nothing is demanded
 	if lang := version.Lang(slices.MaxFunc(demanded, version.Compare)); version.Compare(lang, supported) > 0 {
-		return nil, fmt.Errorf("%w, because go.mod demands %s; use containers", unsupported, lang)
+		return nil, fmt.Errorf("%w, because go.mod requires %s; use containers", unsupported, lang)
 	}
 	return nil, fmt.Errorf("%w; GOTOOLCHAIN=go%s selects the tested release", unsupported, tested)
 }
