@@ -87,7 +87,7 @@ install: carried ## install raftlab and raftd, with the manual, man pages and sh
 	@umask 022; go run ./internal/host/carried/internal/manual "$(TARGET)/share/doc/raftlab"
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..." VERSION=0.1.0
+package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..."; VERSION overrides the release number
 	@internal/host/carried/package $(PLATFORMS)
 
 # The local Go compiles the programs for the platform of the Docker engine. Docker then builds only the last stage of the

@@ -188,7 +188,7 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 func (p *Plan) about(tested map[string]string) chaos.About {
 	about := chaos.About{
 		Again: p.Command(), Tested: tested,
-		Versions: map[string]string{"raftlab": version.String(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
+		Versions: map[string]string{"raftlab": version.Build(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
 	for _, word := range os.Args {
 		about.Argv = append(about.Argv, mask.Text(word))
