@@ -60,6 +60,7 @@ func TestKillMeansCrashInASchedule(t *testing.T) {
 func TestKillMeansCrashInAFlag(t *testing.T) {
 	for _, c := range []struct{ command, flag, value string }{
 		{"run", "--faults", "WORD leader signal=TERM"},
+		{"run", "--faults", "WORD leader,pause follower"},
 		{"run", "--promised", "WORD"},
 		{"hunt", "--faults", "WORD leader signal=TERM"},
 		{"hunt", "--not-promised", "WORD"},
@@ -85,7 +86,7 @@ func TestTheScheduleInTheHelpOfRunIsValid(t *testing.T) {
 func TestHelpAndListExplainSchedules(t *testing.T) {
 	for _, typed := range []string{"help schedule", "help schedules", "list schedule"} {
 		got := outputOf(t, strings.Fields(typed)...)
-		if got != harness.ScheduleManual {
+		if got != plainText(harness.ScheduleManual) {
 			t.Errorf("raftlab %s prints\n%.300s", typed, got)
 		}
 	}

@@ -235,7 +235,7 @@ func (f Flags) defaultFaults() (string, error) {
 
 	var faults []string
 	for _, e := range p.Schedule.Events {
-		faults = sets.Union(faults, []string{e.Fault.String()})
+		faults = sets.Union(faults, []string{humanize.Fault(e.Fault.String())})
 	}
 	return strings.Join(faults, ","), nil
 }

@@ -188,7 +188,12 @@ func (p *Plan) composeFaults(seed uint64) error {
 	p.Scenario = "composed"
 
 	items := humanize.SplitList(p.Faults, fault.NodeName)
-	if slices.ContainsFunc(items, applist.IsListed) {
+	isListed := func(item string) bool {
+		_, notAFault := fault.ParseFault(item)
+		isTypeInCluster := notAFault == nil && !p.Application() // kill leader
+		return applist.IsListed(item) && !isTypeInCluster
+	}
+	if slices.ContainsFunc(items, isListed) {
 		return p.scheduleInTurn(items, parse, seed)
 	}
 
