@@ -15,7 +15,7 @@ func TestADrawnRunKeepsTheLoadAndTheExceptionsOfItsTest(t *testing.T) {
 	test := chaos.Test{System: &httpkv.System{}, Backend: virtual.Backend{}, Clients: 3, NotPromised: []string{"restarts"}}
 	for test.Schedule.Seed = 1; test.Schedule.Seed <= 30; test.Schedule.Seed++ {
 		run, err := draw(t.Context(), test)
-		if load := run.Schedule.Load; err != nil || load.Clients != 3 || load.AtLeader > 3 || load.ValueSize != 0 || strings.Contains(run.Schedule.String(), "crash") {
+		if load := run.Schedule.Load; err != nil || load.Clients != 3 || load.AtLeader > 3 || load.ValueSize != 0 || strings.Contains(run.Schedule.String(), "kill") {
 			t.Fatalf("seed %d: %v\n%s", test.Schedule.Seed, err, run.Schedule)
 		}
 	}

@@ -16,7 +16,7 @@ func TestACampaignRunsEverySeedOnce(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "19", "--seed", "7", "--parallel", "1") // each part runs 2 seeds, except the last one, which runs 1
-	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "never seen: ", "core hours", "PASS"} {
+	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "not covered: ", "core hours", "PASS"} {
 		if ran.code != verdict.ExitPass || !strings.Contains(ran.stdout, says) {
 			t.Fatalf("exit code %d, want 0 and %q:\n%s%s", ran.code, says, ran.stdout, ran.stderr)
 		}
@@ -80,8 +80,8 @@ func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
 
 func TestACampaignRefusesFlagsThatReplaceItsScenarioOrSeeds(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--faults partition": "--faults is not possible after --", "--schedule x.txt": "--schedule is not possible", "--seed 5": "--seed is not possible",
-		"--count 3": "--count is not possible", "--dry-run": "--dry-run is not possible", "--nodes 3 kill-all": `"kill-all" is not possible after --`, "--nodes 3": "",
+		"--faults partition": "--faults is not allowed after --", "--schedule x.txt": "--schedule is not allowed", "--seed 5": "--seed is not allowed",
+		"--count 3": "--count is not allowed", "--dry-run": "--dry-run is not allowed", "--nodes 3 kill-all": `"kill-all" is not allowed after --`, "--nodes 3": "",
 	} {
 		c := campaignOptions{Campaign: campaign.Campaign{Runs: 2, First: 7, Parallel: 1}, scenarios: []string{"kill-leader"}, runFlags: strings.Fields(flags)}
 		requests, _, err := c.requests()

@@ -71,7 +71,7 @@ func TestCheckShowsItsReadingAndACommandThatDrawsAFail(t *testing.T) {
 		}
 	}
 
-	_, rest, _ := strings.Cut(got.stdout, "draw it with: raftlab")
+	_, rest, _ := strings.Cut(got.stdout, "visualize: raftlab")
 	arguments, _, _ := strings.Cut(rest, "\n")
 	out, err := exec.CommandContext(t.Context(), "sh", "-c", `"$0"`+arguments, lab).CombinedOutput()
 	page, _ := os.ReadFile(writer + ".html")

@@ -95,7 +95,7 @@ func TestAHistoryIsExportedForOtherCheckers(t *testing.T) {
 		t.Errorf("raftlab export: exit code %d, want 0; the first line is\n%s\n%s", got.code, first, got.stderr)
 	}
 	for args, want := range map[string]string{
-		"check /nonexistent":           "/nonexistent does not exist; give a run directory",
+		"check /nonexistent":           "/nonexistent does not exist; specify a run directory",
 		"export":                       "export needs a format: --edn",
 		"export --edn":                 "runs/latest does not exist",
 		"check . ..":                   "the directory contains no history.edn",

@@ -140,7 +140,7 @@ func TestCleanOfAnActiveRunIsRefused(t *testing.T) {
 		"/volumes?raftlab.run": fmt.Sprintf(`{"Volumes": [{"Name": "record", "Labels": {"raftlab.run": "busy", "raftlab.owner": %q}}]}`, scratch.Owner()),
 		"/volumes/record":      "",
 	})
-	want := fmt.Sprintf("run busy is active (process %d); wait for its end\n", os.Getpid())
+	want := fmt.Sprintf("run busy is active (process %d); wait for it to finish\n", os.Getpid())
 	got := invoke(t, docker, "clean", "--out", t.TempDir(), "--run", "busy")
 	if got.code != verdict.ExitEnvironment || got.stderr != "raftlab: "+want || strings.Contains(got.stdout, "removed") {
 		t.Errorf("raftlab clean --run busy: exit code %d, want %d, nothing removed and the error %q:\n%s%s", got.code, verdict.ExitEnvironment, want, got.stdout, got.stderr)
@@ -213,7 +213,7 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		{"--project shop --nodes db1,db2 --port 9999", "db1: invalid option: --port 9999 is none of its ports [7000]", verdict.ExitUsage},
 		{"--project shop --nodes db1,db9", `service "db9" is not in the compose project shop`, verdict.ExitUsage},
 		{"--project shp", `the compose project "shp" has no containers`, verdict.ExitUsage},
-		{"--project busy", fmt.Sprintf("another run is using these nodes: run other-run is active (process %d); wait for its end\n", os.Getpid()), verdict.ExitEnvironment},
+		{"--project busy", fmt.Sprintf("another run is using these nodes: run other-run is active (process %d); wait for it to finish\n", os.Getpid()), verdict.ExitEnvironment},
 		{"--project cut", "faults by hand are still in force in the project cut; end them first: raftlab fault heal --project cut", verdict.ExitEnvironment},
 	} {
 		out := t.TempDir()

@@ -59,7 +59,7 @@ func TestCleanLeavesFaultsOpenIfDockerDoesNotAnswer(t *testing.T) {
 	}
 	noDocker := []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}
 	got := invoke(t, noDocker, "clean", "--out", out)
-	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "1 fault in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again") {
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "1 fault in containers could not be healed, because Docker is unreachable; start Docker and run raftlab clean again") {
 		t.Errorf("raftlab clean without Docker: exit code %d, want %d and a message about the open fault; stderr: %q", got.code, verdict.ExitEnvironment, got.stderr)
 	}
 	for _, want := range []string{

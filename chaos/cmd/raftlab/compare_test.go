@@ -22,7 +22,7 @@ func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.
 		{chaos.Fail, chaos.Fail, false, "fixed fixed old old", "--system fixed failed 2 of 2 tries", verdict.ExitFail},
 		{chaos.Fail, chaos.Fail, true, "fixed", "--system fixed failed 1 of 1 try", verdict.ExitFail},
 		{chaos.Fail, chaos.Unknown, false, "fixed fixed old old", "failed 0 of 2 tries, and passed 0", verdict.ExitUnknown},
-		{chaos.Fail, chaos.Environment, false, "fixed fixed", "could not be executed", verdict.ExitEnvironment},
+		{chaos.Fail, chaos.Environment, false, "fixed fixed", "could not be run", verdict.ExitEnvironment},
 	} {
 		var old, fixed launch.Plan
 		old.System, fixed.System = "old", "fixed"

@@ -39,11 +39,11 @@ func TestCheckPrintsItsVerdictForPrograms(t *testing.T) {
 	}{
 		"check --initial 2 " + path:      {verdict.ExitFail, "although write 1 (line 1) was acknowledged"},
 		"check --memory much " + path:    {verdict.ExitUsage, "is not a size such as 4GiB"},
-		"check --memory 4 " + path:       {verdict.ExitUsage, "give it with its unit, such as 4GiB"},
-		"check --model lists " + path:    {verdict.ExitUsage, "the function write of the history does not fit the model lists"},
+		"check --memory 4 " + path:       {verdict.ExitUsage, "include a unit, such as 4GiB"},
+		"check --model lists " + path:    {verdict.ExitUsage, "operation write does not fit model lists"},
 		"check missing.edn":              {verdict.ExitUsage, "missing.edn does not exist"},
 		"report missing.edn":             {verdict.ExitUsage, "no run in missing.edn: it does not exist"},
-		"check --model triangle " + path: {verdict.ExitUsage, `the model "triangle" is not known`},
+		"check --model triangle " + path: {verdict.ExitUsage, `unknown model "triangle"`},
 		"report " + path:                 {verdict.ExitPass, path + ".html"},
 	} {
 		if got := invoke(t, nil, strings.Fields(args)...); got.code != want.code || !strings.Contains(got.stdout+got.stderr, want.says) {

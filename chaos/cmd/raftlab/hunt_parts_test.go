@@ -48,7 +48,7 @@ func TestAHuntUntilFailWaitsForNoOtherPodAfterAFinding(t *testing.T) {
 
 func TestAHuntWhosePodsFailPrintsTheirError(t *testing.T) {
 	code, said := huntInPods(t, "echo 'Failed: Job has failed indexes'", `case "$*" in *Failed*) printf 'progress\nraftlab: no such program\n';; esac`, nil)
-	if code != verdict.ExitEnvironment || !strings.Contains(said, "a pod has failed: no such program") {
+	if code != verdict.ExitEnvironment || !strings.Contains(said, "a pod failed: no such program") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }

@@ -114,7 +114,7 @@ func TestARunChecksTheComposeClusterAndLeavesItAsItWas(t *testing.T) {
 	args := []string{"run", "--project", c.project, "--schedule", schedule}
 
 	got := invoke(t, nil, args...)
-	intent := strings.Index(got.stdout, "will    inject these faults")
+	intent := strings.Index(got.stdout, "plan    inject these faults")
 	saysFirst := 0 <= intent && intent < strings.Index(got.stdout, "fault #1")
 	if got.code != verdict.ExitPass || !saysFirst || !strings.Contains(got.stdout, "checked by porcupine") {
 		t.Errorf("exit code %d, want a PASS by porcupine after the intent:\n%s%s", got.code, got.stdout, got.stderr)

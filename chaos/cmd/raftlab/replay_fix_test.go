@@ -21,7 +21,7 @@ func TestTheTestOfAFixNamesAVagueSymptomThatCountsForTheFinding(t *testing.T) {
 			Moments: []verdict.Moment{{Check: "linearizable", Kind: string(shown)}},
 		}, test)
 
-		if _, reason := x.conclusion(test, false); !recurs || strings.Contains(reason, "may be this bug") != isVague {
+		if _, reason := x.conclusion(test, false); !recurs || strings.Contains(reason, "may be the same bug") != isVague {
 			t.Errorf("%s: counts: %v: %s", shown, recurs, reason)
 		}
 	}

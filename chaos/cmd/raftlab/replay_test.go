@@ -52,7 +52,7 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := run(verdict.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "the same run, with the fingerprint") {
+	if text := run(verdict.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "identical run, fingerprint") {
 		t.Errorf("raftlab replay does not report that the run failed again:\n%s", text)
 	}
 
@@ -63,7 +63,7 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	}
 	text2 := run(verdict.ExitPass, "shrink", link, "--tries", "1", "--rate", "1", "--out", out)
 	shrunk, err := os.ReadFile(filepath.Join(replayed, "shrunk.txt"))
-	if err != nil || !strings.Contains(string(shrunk), "crash") || strings.Contains(string(shrunk), "pause") {
+	if err != nil || !strings.Contains(string(shrunk), "kill") || strings.Contains(string(shrunk), "pause") {
 		t.Errorf("the shrunk schedule must contain the crash, but not the pause: %v\n%s\noutput:\n%s", err, shrunk, text2)
 	}
 }
@@ -90,13 +90,13 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"replay " + t.TempDir(), "is not the directory of a finished run"},
 		{"replay " + dir + " --count 0", "--count 0 must be from 1"},
-		{"replay " + dir + " --stop-at 1s", "--stop-at is for a run with --backend virtual"},
+		{"replay " + dir + " --stop-at 1s", "--stop-at needs a run with --backend virtual"},
 		{"replay " + dir + " --converge-within 0s", "--converge-within 0s must be from"},
 		{"replay " + hunted, "is a hunt, not a run"},
 		{"report " + hunted, "its summary is " + filepath.Join(hunted, "summary.md")},
 		{"check " + hunted, "is a hunt, not a run"},
 		{"export --edn " + hunted, "is a hunt, not a run"},
-		{"report " + unfinished, "still runs or has ended early"},
+		{"report " + unfinished, "still running or stopped early"},
 		{"shrink " + dir, "none of its checks failed"},
 		{"shrink " + t.TempDir(), "is not the directory of a finished run"},
 		{"run --count 0", "--count 0 must be from 1"},
@@ -134,7 +134,7 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 
 func TestAStoredRunSelectsNoRunningContainersByItself(t *testing.T) {
 	t.Parallel()
-	for given, want := range map[string]string{"": "give --project shop", "other": "give --project shop", "shop": ""} {
+	for given, want := range map[string]string{"": "pass --project shop", "other": "pass --project shop", "shop": ""} {
 		flags := replayCommand(io.Discard).Flags()
 		if err := flags.Set("project", given); err != nil {
 			t.Fatal(err)

@@ -94,7 +94,7 @@ func TestARunWhoseNodesPanicAtTheirStartCanBeReplayed(t *testing.T) {
 	}
 
 	got := invoke(t, nil, "run", "kill-leader", "--backend", "process", "--binary", panics, "--out", dir)
-	if got.code != verdict.ExitFail || !strings.Contains(got.stdout, "\nrepeat  ") || strings.Contains(got.stdout, "not complete") {
+	if got.code != verdict.ExitFail || !strings.Contains(got.stdout, "\nrepeat  ") || strings.Contains(got.stdout, "is incomplete") {
 		t.Fatalf("want FAIL with a whole report and the command that repeats it, got %+v", got)
 	}
 
@@ -127,7 +127,7 @@ func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	if _, err := os.Stat(made); err != nil || again.code != 0 || again.stdout != made+"\n" {
 		t.Errorf("raftlab report: exit code %d, output %q%s, %v; want 0 and the path %s", again.code, again.stdout, again.stderr, err, made)
 	}
-	if strings.Contains(got.stdout, "not complete") {
+	if strings.Contains(got.stdout, "is incomplete") {
 		t.Errorf("the output says that the report is not complete, although there was no running node to collect data from:\n%s", got.stdout)
 	}
 	raw, err := os.ReadFile(filepath.Join(out, "latest", "run.json"))
@@ -194,7 +194,7 @@ func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 			t.Errorf("a line of raftlab doctor has %d columns, want less than 120: %s", width, line)
 		}
 	}
-	for _, want := range []string{"CHECK", "Docker engine", "no Docker engine", "start Docker", "disks of processes", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
+	for _, want := range []string{"CHECK", "Docker engine", "no Docker engine", "start Docker", "process disks", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("%q is missing in\n%s", want, got.stdout)
 		}

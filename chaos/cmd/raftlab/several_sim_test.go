@@ -163,7 +163,7 @@ func TestCheckOfTheRunsCountsTheVerdictOfTheSimulator(t *testing.T) {
 		row.Verdict = v
 		err := batch.Table{row}.Write(out)
 		got := call(t, "check", out)
-		if err != nil || got.code != verdict.ExitCode(v) || !strings.Contains(got.stdout, "verdict of the simulator") {
+		if err != nil || got.code != verdict.ExitCode(v) || !strings.Contains(got.stdout, "simulator's saved verdict") {
 			t.Errorf("after a simulator with %s (error %v), the exit code is %d:\n%s%s", v, err, got.code, got.stdout, got.stderr)
 		}
 	}

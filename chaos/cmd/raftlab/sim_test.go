@@ -24,7 +24,7 @@ func TestEventsThatNoSeedCoversMakeTheResultUnknown(t *testing.T) {
 		{[]string{"sim", "--seed", "1", "--seeds", "1", "--html", "none", "--marks"}, 2, "UNKNOWN: some rare events never occurred"},
 	} {
 		ran := call(t, c.args...)
-		if ran.code != c.code || !strings.Contains(ran.stdout, "never seen: ") || !strings.Contains(ran.stdout, c.says) {
+		if ran.code != c.code || !strings.Contains(ran.stdout, "not covered: ") || !strings.Contains(ran.stdout, c.says) {
 			t.Errorf("raftlab %s: exit code %d, want %d and %q:\n%s%s", strings.Join(c.args, " "), ran.code, c.code, c.says, ran.stdout, ran.stderr)
 		}
 	}
@@ -109,7 +109,7 @@ func TestAPlantedBugPassesOnlyIfItHasChangedAnEvent(t *testing.T) {
 		var said strings.Builder
 		codes := []int{exitFor(o.confirmPass(t.Context(), &said)).code, exitFor(changed.confirmPass(t.Context(), &said)).code}
 
-		want := regexp.MustCompile(`^NOTHING the bug has changed no event in .*\nPASS\n$`)
+		want := regexp.MustCompile(`^not covered: the bug changed no event in .*\nPASS\n$`)
 		if !slices.Equal(codes, []int{verdict.ExitUnknown, 0}) || !want.MatchString(said.String()) {
 			t.Errorf("%s: got the exit codes %v, want 2 for the same events and 0 for others:\n%s", flags, codes, said.String())
 		}

@@ -19,7 +19,7 @@ func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {
 		"check --time-limit 3":    "did you mean --timeout?",
 		"hunt --nemisis kill":     "did you mean --faults?",
 		"run -w lin-kv":           "did you mean --workload?",
-		"run --scenario default":  "give its value as an argument",
+		"run --scenario default":  "pass its value as an argument",
 		"doctor --nemesis kill":   "doctor --help-all lists the flags",
 		"run --junit out.xml":     "always writes junit.xml",
 		"test":                    "did you mean hunt or run?",

@@ -51,7 +51,7 @@ func TestTheExecutedScheduleNamesOnlyNodesThatAReplayHas(t *testing.T) {
 		return fault.Record{Fault: fault.Fault{Kind: fault.Crash, Target: target}, Nodes: nodes, From: second * time.Second, InForce: second * time.Second, To: (second + 1) * time.Second}
 	}
 	text := Executed(schedule.Schedule{Seed: 7, Load: schedule.Load{Clients: 32, Rate: 600}}, initial, []fault.Record{at(1, fault.Minority, "n2", "n4"), at(3, fault.Minority, "n2", "n8")}, 0, 5*time.Second)
-	const want = "seed 7\nload clients=32 rate=600\nat 1s crash n2,n4 for 1s  # minority\nat 3s crash minority for 1s  # n2 n8\nend 5s\n"
+	const want = "seed 7\nload clients=32 rate=600\nat 1s kill n2,n4 for 1s  # minority\nat 3s kill minority for 1s  # n2 n8\nend 5s\n"
 	if text != want {
 		t.Errorf("n8 joined during the run; got the schedule\n%swant\n%s", text, want)
 	}
@@ -70,7 +70,7 @@ func TestTheExecutedScheduleKeepsAFaultInsideOneThatWasSlowToTakeEffect(t *testi
 	inner := fault.Record{Fault: fault.Fault{Kind: fault.Pause, Target: "n2"}, Nodes: []string{"n2"}, From: 9 * s, InForce: 9 * s, To: 11 * s}
 
 	text := Executed(schedule.Schedule{Seed: 7}, five, []fault.Record{slow, inner}, 0, 12*s)
-	if !strings.Contains(text, "at 1s crash n1 for 2s") || !strings.Contains(text, "at 2s pause n2 for 2s") {
+	if !strings.Contains(text, "at 1s kill n1 for 2s") || !strings.Contains(text, "at 2s pause n2 for 2s") {
 		t.Errorf("the pause began 1s after the crash had taken effect, but the schedule is\n%s", text)
 	}
 }

@@ -125,7 +125,7 @@ func TestSeveralFaultsByHandCanBeInForce(t *testing.T) {
 		t.Errorf("a put through db2 returned %q after %v, want a reset after a late answer of the name server", got, took)
 	}
 	status := b.do((*byhand.Project).Status)
-	if !strings.Contains(status, "disturbed name servers → db2: ") || !regexp.MustCompile(` [1-9]\d* connections? reset`).MatchString(status) {
+	if !strings.Contains(status, "degraded name servers → db2: ") || !regexp.MustCompile(` [1-9]\d* connections? reset`).MatchString(status) {
 		t.Errorf("the status is\n%swant reset connections, and disturbed answers of name servers", status)
 	}
 	b.do((*byhand.Project).Heal)

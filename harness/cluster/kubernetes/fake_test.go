@@ -202,7 +202,7 @@ func TestAMissingNamespaceIsAnError(t *testing.T) {
 func TestCleanDoesNotHealThePodsOfAnActiveRun(t *testing.T) {
 	fakeKubectl(t, map[string]string{"runs": fmt.Sprintf(`{"items": [{"data": {"run": "r", "owner": %q, "selector": "app=db"}}]}`, scratch.Owner())})
 	healed, _, err := Clean(t.Context(), "", "", "r")
-	want := fmt.Sprintf("run r is active (process %d); wait for its end", os.Getpid())
+	want := fmt.Sprintf("run r is active (process %d); wait for it to finish", os.Getpid())
 	if len(healed) > 0 || err == nil || err.Error() != want {
 		t.Errorf("Clean healed %v and returned %v; want nothing healed and the error %q", healed, err, want)
 	}

@@ -60,7 +60,7 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 	if err != nil || baseline.Idle < application.Long {
 		t.Errorf("seed 1: the run began with the baseline %+v, and the error is %v", baseline, err)
 	}
-	if got = e2e.Invoke(t, "replay", runs[0], "--out", out); !strings.Contains(got.Stdout, "the same run") {
+	if got = e2e.Invoke(t, "replay", runs[0], "--out", out); !strings.Contains(got.Stdout, "identical run") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 }

@@ -43,7 +43,7 @@ func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 		want string
 	}{
 		{[]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "3", "--mutant", "lazy-fsync"}, "the seed repeats this run exactly"},
-		{[]string{"replay", filepath.Join(out, "latest")}, "the same run"},
+		{[]string{"replay", filepath.Join(out, "latest")}, "identical run"},
 	} {
 		var said strings.Builder
 		if code := run(t, append(step.args, "--out", out), &said); code != verdict.ExitFail || !strings.Contains(said.String(), step.want) {
@@ -91,7 +91,7 @@ func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 	var said strings.Builder
 	run(t, []string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said)
 	code := run(t, []string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_LOG=text", "--out", dir}, &said)
-	if code != verdict.ExitPass || !strings.Contains(said.String(), "the further arguments") {
+	if code != verdict.ExitPass || !strings.Contains(said.String(), "the added arguments") {
 		t.Fatalf("exit code %d:\n%s", code, &said)
 	}
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))

@@ -26,7 +26,7 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 	}
 
 	out := filepath.Join(dir, "runs")
-	if got = e2e.Invoke(t, "replay", r.Dir, "--out", out); !strings.Contains(got.Stdout, "the same run") {
+	if got = e2e.Invoke(t, "replay", r.Dir, "--out", out); !strings.Contains(got.Stdout, "identical run") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 

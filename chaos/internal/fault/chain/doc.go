@@ -36,6 +36,15 @@
 //
 // In the number of faults that the output reports, a step that kills or pauses is one fault for each node that it hits.
 //
+// # Rounds
+//
+// A round is inconclusive if a condition such as far-behind is not met, or if one of its types of faults has affected no message or disk
+// call. A round of timed actions counts if one of its faults is verified. Progress is required only of a healthy majority, whose nodes are
+// running, connected and without a hung disk. A stall ends the round.
+//
+// If a word such as pause is both an action and a type of fault, the action wins. A command with a named receiver, such as remove:c@a,
+// does not wait for a reply that a fault may block.
+//
 // # Moments
 //
 // The number after the moments vote, snapshot and catch-up selects a disk call, and the step decides which calls are numbered. For kill and

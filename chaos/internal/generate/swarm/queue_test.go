@@ -121,7 +121,7 @@ func TestBesideStormsTimedRunsInterruptCommandsAndLetStreamsMeetASnapshot(t *tes
 	}
 
 	for _, pattern := range []string{
-		`command \w+ pause=.*\n.* crash \w+ \w+=rename`,
+		`command \w+ pause=.*\n.* kill \w+ \w+=rename`,
 		`workload watch\n.* rate=2100.*\n.* partition n\d for 12s`,
 	} {
 		if !regexp.MustCompile(pattern).MatchString(all) {

@@ -107,7 +107,7 @@ func TestAFailureThatNeedsEarlierEntriesIsNotLost(t *testing.T) {
 	s, _ := newApp().failing(after(killOfAPI, killOfDB), workerWorks).hunt(t, untilFirstPass)
 
 	wantResult(t, s, verdict.Fail, deadWorker+" after kill at db")
-	if f := s.Findings[0]; f.Alone || !strings.Contains(f.Schedule, "crash api") {
+	if f := s.Findings[0]; f.Alone || !strings.Contains(f.Schedule, "kill api") {
 		t.Errorf("the finding says %q, with\n%s", f.Evidence(), f.Schedule)
 	}
 }

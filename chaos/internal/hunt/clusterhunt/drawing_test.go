@@ -16,7 +16,7 @@ import (
 func TestAFindingKeepsTheClosingRestartOnlyIfItNeedsIt(t *testing.T) {
 	ruinsFiles := func(run schedule.Schedule) verdict.Check {
 		_, afterwards, _ := strings.Cut(run.String(), " pause ")
-		if !strings.Contains(afterwards, " crash all ") {
+		if !strings.Contains(afterwards, " kill all ") {
 			return verdict.Check{}
 		}
 		return verdict.Check{Name: "linearizable", Verdict: verdict.Fail}

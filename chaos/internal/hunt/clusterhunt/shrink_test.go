@@ -99,7 +99,7 @@ func TestASmallerRunThatHadFailedAtTheEndOfTheHuntIsKept(t *testing.T) {
 			}
 		}
 	})
-	if f := s.Findings[0]; strings.Count(f.Schedule, " crash ") != 2 || !f.ShrinkingCut || s.Shrinks != (summary.Shrinks{Begun: 1, Finished: 0}) {
+	if f := s.Findings[0]; strings.Count(f.Schedule, " kill ") != 2 || !f.ShrinkingCut || s.Shrinks != (summary.Shrinks{Begun: 1, Finished: 0}) {
 		t.Errorf("want the interrupted run with two crashes, and no finished shrink: %+v; %s\n%s", s.Shrinks, f.Evidence(), f.Schedule)
 	}
 }
@@ -268,7 +268,7 @@ func TestShrinkingDoesNotTurnALostWriteIntoAMissedOne(t *testing.T) {
 		}
 	})
 
-	if len(s.Findings) != 1 || strings.Count(s.Findings[0].Schedule, " crash ") < 3 {
+	if len(s.Findings) != 1 || strings.Count(s.Findings[0].Schedule, " kill ") < 3 {
 		t.Errorf("seed 1: want one finding with the three crashes that lose a write:\n%s", s.Page())
 	}
 }

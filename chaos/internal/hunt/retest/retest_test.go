@@ -140,7 +140,7 @@ func TestAGuardHasTheModelOfItsWorkloadAndTheNeedsOfItsRun(t *testing.T) {
 	failed.Options = map[string]any{"model": "eventual-set,eventual-registers"}
 
 	got := Guard(schedule.Schedule{Workload: "registers"}, failed, "").String()
-	if got != "seed 0\nseeds 3\nworkload registers\nmodel eventual-registers\nneeds chain 1 +- crash\nend 0s\n" {
+	if got != "seed 0\nseeds 3\nworkload registers\nmodel eventual-registers\nneeds chain 1 +- kill\nend 0s\n" {
 		t.Errorf("got\n%s", got)
 	}
 }
