@@ -66,7 +66,7 @@ func alternativesFor(nodes []Service) string {
 	if lines == "" {
 		return ""
 	}
-	return "  alternatives: # small limits, which raftlab hunt draws; from " + tunables[i].source + "\n" + lines
+	return "  alternatives: # small limits for raftlab hunt to try, taken from " + tunables[i].source + "\n" + lines
 }
 
 // fits reports whether the limits would reach the program of each node. The entry points of these images give it a command that

@@ -165,16 +165,16 @@ func (p Proposal) applicationSection() string {
 		quoted, _ := yaml.Marshal(p.Profile) // cannot fail for a string
 		profile = "  profile: " + string(quoted)
 	}
-	return fmt.Sprintf(`# For `+"`raftlab hunt .`"+`; docker compose ignores this section.
+	return fmt.Sprintf(`# For `+"`raftlab hunt .`"+`. Docker Compose ignores this section.
 %s:
   about: an application
-%s  # A hunt checks that all services work again after each fault. To check the data too, adapt these lines: raftlab help applications
-  # load:  # again and again during the faults, in the image of this service; RAFTLAB_ID is new each time
+%s  # A hunt checks that every service recovers from each fault. To check your data too, edit these lines (see raftlab help applications).
+  # load:  # runs repeatedly during the faults, in this service's image, with a new RAFTLAB_ID each time
   #   %s: ./buy.sh
-  # always:  # during the run and at its end; the command must exit with 0, and its output is the violation
+  # always:  # checked during and after the run; the command must exit with 0, and any output is a violation
   #   charged once:
   #     %s
-  # eventually:  # after each fault, while the load pauses
+  # eventually:  # checked after each fault, while the load is paused
   #   paid orders ship:
   #     %s
 `, field, profile, p.loadAt, always, eventually)

@@ -1,15 +1,15 @@
 package starter
 
 // anyAPI is the field http for a store that raftlab does not know. It declares no reply, because init learns these from the store.
-const anyAPI = `  http: # write the requests of your store; raftlab init then adds what the replies mean, and raftlab help client explains the fields
+const anyAPI = `  http: # describe your store's requests, and raftlab init will add what the replies mean (see raftlab help client)
     get: GET /kv/{key}
-    put: PUT /kv/{key} {value} # or such as: POST /set {"key":"{key}","value":"{value}"}
+    put: PUT /kv/{key} {value} # or, for example: POST /set {"key":"{key}","value":"{value}"}
     delete: DELETE /kv/{key}
-    # not-executed: [307, 503 no leader] # replies after which a write never takes effect
-    # status: GET /status # with it, the lab aims at the leader
+    # not-executed: [307, 503 no leader] # replies that guarantee a write will never take effect
+    # status: GET /status # lets the lab target the leader
     # role: state
     # term: term
-    # add: PUT /members/{name} # with these, it changes the members
+    # add: PUT /members/{name} # these let the lab change the membership
     # remove: DELETE /members/{name}
     # member: GET /members
     # voter: members[?@.id=='{name}']

@@ -29,7 +29,7 @@ func chooseNodes(services []Service, named []string) (nodes []Service, doubt str
 	for _, pattern := range named {
 		if !slices.ContainsFunc(names, func(name string) bool { return matches(pattern, name) }) {
 			if strings.ContainsAny(pattern, "*?[") {
-				return nil, "", fmt.Errorf("the pattern %q matches no service; the services are %s", pattern, strings.Join(names, ", "))
+				return nil, "", fmt.Errorf("the pattern %q matches no service; available services: %s", pattern, strings.Join(names, ", "))
 			}
 			return nil, "", fmt.Errorf("service %q is not in the compose file; %s", pattern, suggest.Hint(pattern, names, ""))
 		}
@@ -44,18 +44,18 @@ func chooseNodes(services []Service, named []string) (nodes []Service, doubt str
 		groups = candidates(services, helpers)
 	}
 	if len(groups) == 0 {
-		return nil, "", fmt.Errorf("no service looks like a node; name the nodes with --nodes; the services are %s", strings.Join(names, ", "))
+		return nil, "", fmt.Errorf("no service looks like a cluster node; list the nodes with --nodes; available services: %s", strings.Join(names, ", "))
 	}
 	nodes = groups[0]
-	const advice = "; if this is wrong, change the field nodes"
+	const advice = "; if that's wrong, edit nodes in x-raftlab"
 	all, separate := strings.Join(namesOf(nodes), ", "), len(nodes) > 1 && !linked(nodes, services) && !failsOver(nodes, services)
 	switch {
 	case separate && slices.Contains(withoutFailover, nodes[0].imageName()):
-		return nodes[:1], fmt.Sprintf("no setting connects %s, so init takes them for separate databases, and tests only the first%s", all, advice), nil
+		return nodes[:1], fmt.Sprintf("no setting connects %s, so init treats them as separate databases and tests only the first%s", all, advice), nil
 	case !samePrograms(nodes):
-		doubt = fmt.Sprintf("%s have different commands, so some may have other tasks than to replicate the data%s", all, advice)
+		doubt = fmt.Sprintf("%s have different commands, so some of them may not be replicas%s", all, advice)
 	case len(groups) > 1 && kindOf(nodes[0]).name == unknown.name:
-		doubt = fmt.Sprintf("init does not know whether clients use %s, or some of %s%s", all, strings.Join(namesOf(slices.Concat(groups[1:]...)), ", "), advice)
+		doubt = fmt.Sprintf("init can't tell whether clients use %s or some of %s%s", all, strings.Join(namesOf(slices.Concat(groups[1:]...)), ", "), advice)
 	}
 	return nodes, doubt, nil
 }

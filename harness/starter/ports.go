@@ -31,7 +31,7 @@ func (p *Proposal) choosePorts(k kind, nodes []Service) {
 		p.Ports = strings.Join(pairs, ",")
 	}
 	if len(unclear) > 0 {
-		p.Doubts = append(p.Doubts, "the files do not show which port is for clients ("+strings.Join(unclear, ", ")+"); write it into the field port")
+		p.Doubts = append(p.Doubts, "can't tell which port clients use ("+strings.Join(unclear, ", ")+"); set port in x-raftlab")
 	}
 }
 

@@ -66,7 +66,7 @@ func TestNoPasswordOfAnotherFileGetsIntoTheSection(t *testing.T) {
 
 func TestAProjectWhoseServicesAllHaveProfilesNamesThem(t *testing.T) {
 	const file = "compose.yaml: services: {db: {image: redis, profiles: [cluster]}}"
-	if _, err := read(t, nil, file); err == nil || !strings.Contains(err.Error(), "lacks db; their profiles are cluster") {
+	if _, err := read(t, nil, file); err == nil || !strings.Contains(err.Error(), "include db; their profiles are cluster") {
 		t.Errorf("without a profile, got %v", err)
 	}
 	if project, err := read(t, []string{"cluster"}, file); err != nil || len(project.Services) != 1 {

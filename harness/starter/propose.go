@@ -71,7 +71,8 @@ func Propose(services []Service, named []string) (p Proposal, err error) {
 			p.Environment[k.fixes] = "yes"
 		}
 		if len(nodes) > 1 {
-			p.Doubts = append(p.Doubts, "the files show no program that makes a replica the primary; if there is one, delete "+strings.TrimSuffix("no-failover and "+k.fixes, " and "))
+			p.Doubts = append(p.Doubts, "found nothing that promotes a replica to primary; if something does, delete "+
+				strings.TrimSuffix("no-failover and "+k.fixes, " and "))
 		}
 	}
 	return p, nil
@@ -133,7 +134,7 @@ const Program = "raftlab-client"
 func (p *Proposal) Write(language string) error {
 	file, known := map[string]string{"python": p.Client, "go": "go/client.go"}[language]
 	if !known {
-		return fmt.Errorf("%q is not known; use python or go", language)
+		return fmt.Errorf("unknown language %q; use python or go", language)
 	}
 	if file != p.Client && p.Client != unknown.client {
 		p.Known = false

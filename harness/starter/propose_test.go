@@ -19,7 +19,7 @@ func TestTheProposalFollowsTheFilesAndSaysWhatTheyDoNotShow(t *testing.T) {
 		"Galera in a file":        {`{a: &n {image: mariadb, volumes: ["DIR/a.cnf:/a.cnf"]}, b: *n}`, "nodes: a,b", "!no-failover", "!SQL_FIXED"},
 		"Group Replication":       {`{a: &n {image: mysql, command: --plugin-load-add=group_replication.so}, b: *n}`, "nodes: a,b", "!no-failover"},
 		"Galera in a variable":    {`{a: &n {image: mariadb, environment: {FLAGS: "--wsrep-cluster-address=x"}}, b: *n}`, "nodes: a,b", "!no-failover"},
-		"replicas of Bitnami":     {`{a: {image: bitnami/postgresql}, b: {image: bitnami/postgresql, environment: {POSTGRESQL_MASTER_HOST: a}}}`, "nodes: a,b", "no-failover: ", "if there is one, delete"},
+		"replicas of Bitnami":     {`{a: {image: bitnami/postgresql}, b: {image: bitnami/postgresql, environment: {POSTGRESQL_MASTER_HOST: a}}}`, "nodes: a,b", "no-failover: ", "if something does, delete"},
 		"the name of a container": {`{a: {image: redis, container_name: main}, b: {image: redis, command: --replicaof main 6379}}`, "nodes: a,b"},
 		"separate databases":      {`{a: &n {image: "pgvector/pgvector:pg17"}, b: *n}`, "nodes: a\n", "separate databases"},
 		"an unrelated ZooKeeper":  {`{a: &n {image: postgres}, b: *n, zookeeper: {image: zookeeper}}`, "nodes: a\n", "no-failover: "},
@@ -39,7 +39,7 @@ func TestTheProposalFollowsTheFilesAndSaysWhatTheyDoNotShow(t *testing.T) {
 		"a container for tools":      {`{a: &n {image: cockroachdb/cockroach}, b: *n, shell: {<<: *n, entrypoint: [tail, -f, /dev/null]}}`, "nodes: a,b\n", "port: 26257", "SQL_USER: root"},
 		"only Consul":                {`{consul-client: &n {image: hashicorp/consul}, s1: *n, s2: *n}`, "nodes: s1,s2", "port: 8500"},
 		"controllers of Kafka":       {`{c: {image: apache/kafka, environment: {KAFKA_PROCESS_ROLES: controller}}, a: &n {image: apache/kafka}, b: *n}`, "nodes: a,b"},
-		"two unknown programs":       {`{a: &n {image: storage}, b: *n, front: {image: sql}}`, "clients use a, b, or some of front"},
+		"two unknown programs":       {`{a: &n {image: storage}, b: *n, front: {image: sql}}`, "clients use a, b or some of front"},
 	} {
 		p := propose(t, "services: "+strings.ReplaceAll(c[0], "DIR", dir))
 		got := p.Section("client") + strings.Join(p.Doubts, "\n")

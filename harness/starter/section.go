@@ -22,7 +22,7 @@ func (p Proposal) Section(client string) string {
 		return p.applicationSection()
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# For `raftlab run --system .`; docker compose ignores this section.\n%s:\n", field)
+	fmt.Fprintf(&b, "# For `raftlab run --system .`. Docker Compose ignores this section.\n%s:\n", field)
 	line := func(name, value string) {
 		quoted, _ := yaml.Marshal(value) // cannot fail for a string
 		fmt.Fprintf(&b, "  %s: %s\n", name, strings.TrimSpace(string(quoted)))
@@ -50,10 +50,10 @@ func (p Proposal) Section(client string) string {
 		line("functions", k.functions)
 	}
 	if k.commands != "" {
-		fmt.Fprintf(&b, "  client-commands: %s # for the faults `command` and `transfer`; they act on all data of a node\n", k.commands)
+		fmt.Fprintf(&b, "  client-commands: %s # for the `command` and `transfer` faults; these act on all of a node's data\n", k.commands)
 	}
 	if k.notPromised != "" {
-		fmt.Fprintf(&b, "  not-promised: %s # raftlab hunt does not test this; delete what your settings do promise\n", k.notPromised)
+		fmt.Fprintf(&b, "  not-promised: %s # raftlab hunt skips these; delete any that your configuration does guarantee\n", k.notPromised)
 	}
 	if p.Profile != "" {
 		line("profile", p.Profile)
@@ -73,11 +73,11 @@ func (p Proposal) Section(client string) string {
 		b.WriteString("  environment:\n")
 		for _, pair := range p.Missing {
 			name, variable, _ := strings.Cut(pair, "=")
-			hint := "the value of " + variable + " here, which is in another file"
+			hint := "the value of " + variable + ", which is defined in another file"
 			if strings.HasSuffix(variable, "_FILE") {
-				hint = "the content of the file here that " + variable + " names"
+				hint = "the contents of the file that " + variable + " points to"
 			}
-			fmt.Fprintf(&b, "    %s: \"\" # write %s\n", name, hint)
+			fmt.Fprintf(&b, "    %s: \"\" # fill in %s\n", name, hint)
 		}
 		if len(p.Environment) > 0 {
 			text, _ := yaml.Marshal(p.Environment) // cannot fail for strings
@@ -90,7 +90,7 @@ func (p Proposal) Section(client string) string {
 }
 
 // ErrNotAppended means that the section cannot stand at the end of this compose file. Inline returns the text that the user can add.
-var ErrNotAppended = errors.New("the section cannot be added at the end of the file, so add it yourself")
+var ErrNotAppended = errors.New("the section can't be appended to this file; add it by hand")
 
 // Inline returns the section in the form that this compose file needs: a file in braces needs one line with braces.
 func Inline(file []byte, section string) string {

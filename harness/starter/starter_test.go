@@ -87,7 +87,7 @@ func TestWellKnownImagesGiveNodesPortAndClient(t *testing.T) {
 func TestAPasswordInAnotherFileIsLeftToTheUser(t *testing.T) {
 	p, err := Propose([]Service{{Name: "db", Image: "postgres", Hidden: []string{"POSTGRES_PASSWORD", "TZ"}}}, nil)
 	section := p.Section("client")
-	if err != nil || !slices.Equal(p.Missing, []string{"SQL_PASSWORD=POSTGRES_PASSWORD"}) || !strings.Contains(section, `SQL_PASSWORD: "" # write the value of POSTGRES_PASSWORD`) {
+	if err != nil || !slices.Equal(p.Missing, []string{"SQL_PASSWORD=POSTGRES_PASSWORD"}) || !strings.Contains(section, `SQL_PASSWORD: "" # fill in the value of POSTGRES_PASSWORD`) {
 		t.Errorf("want a line for SQL_PASSWORD, got %+v (error %v) and\n%s", p, err, section)
 	}
 }
@@ -100,7 +100,7 @@ func TestTheUserCanNameTheNodes(t *testing.T) {
 }
 
 func TestAnErrorNamesTheServicesThatCanBeNodes(t *testing.T) {
-	for nodes, want := range map[string]string{"": "--nodes; the services are proxy", "prox": "did you mean proxy?", "db": "use proxy", "db*": "matches no service"} {
+	for nodes, want := range map[string]string{"": "--nodes; available services: proxy", "prox": "did you mean proxy?", "db": "use proxy", "db*": "matches no service"} {
 		var named []string
 		if nodes != "" {
 			named = []string{nodes}

@@ -25,13 +25,14 @@ func clientTestCommand(stdout, stderr io.Writer) *cobra.Command {
 	var functions string
 	c := &cobra.Command{
 		Use:   "client-test PROGRAM",
-		Short: "Test whether a client program reports the correct outcome of each operation",
-		Long: `Lets the client program write and read keys while some requests and answers are lost. Then it checks that the program has
-reported a lost answer as unknown, and not as a success or a failure. The program talks to a small server with the HTTP API
-of raftd, or with --endpoint to your own server, which must be running.
+		Short: "Check that a client program reports each operation's outcome correctly",
+		Long: `Has the client program write and read keys while requests and replies are dropped, and checks that it reports a lost reply as
+unknown, never as ok or failed. The program talks to a built-in server with raftd's HTTP API, or to your own running server with --endpoint.
 
-raftlab help client documents the protocol. Exit codes: 0 the program is honest, 1 it is not, 2 this is not known, because a test
-was not possible, 3 the program does not work at all.`,
+raftlab help client documents the protocol. Exit codes: 0 the program reports outcomes correctly, 1 it doesn't, 2 inconclusive because a
+test couldn't run, 3 the program doesn't work at all.`,
+		Example: `  raftlab client-test ./client.py                            # built-in server
+  raftlab client-test ./client.py --endpoint localhost:8000  # your own server`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage("client-test needs one program, such as ./client.py")
@@ -61,7 +62,7 @@ was not possible, 3 the program does not work at all.`,
 				if function == program.Status || function == harness.Peek {
 					continue
 				} else if !slices.ContainsFunc(workload.All(), has) {
-					return usage("--functions: no workload has the function %q", name)
+					return usage("--functions: no workload has the operation %q", name)
 				}
 				test.Functions = append(test.Functions, function)
 			}
@@ -77,9 +78,9 @@ was not possible, 3 the program does not work at all.`,
 		},
 	}
 
-	c.Flags().StringVar(&endpoint, "endpoint", "", "host:port of your own running server")
-	c.Flags().StringVar(&functions, "functions", "", "functions that the program has, such as add,read (default: get, put, delete, cas)")
-	c.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "timeout of one operation")
+	c.Flags().StringVar(&endpoint, "endpoint", "", "host:port of a running server to test against (default: a built-in one)")
+	c.Flags().StringVar(&functions, "functions", "", "operations that the program supports, such as add,read (default: get, put, delete, cas)")
+	c.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "timeout for each operation")
 	return c
 }
 
@@ -89,23 +90,23 @@ func printClaims(stdout io.Writer, claims []program.Claim) error {
 		switch {
 		case c.Wrong != "":
 			wrong++
-			fmt.Fprintf(stdout, "WRONG       %s\n            found:  %s\n            change: %s\n", c.Text, c.Wrong, c.Change)
+			fmt.Fprintf(stdout, "FAIL         %s\n             found: %s\n             fix:   %s\n", c.Text, c.Wrong, c.Change)
 		case c.Untested != "":
 			if c.Required {
 				unknown++
 			}
-			fmt.Fprintf(stdout, "not tested  %s: %s\n", c.Text, c.Untested)
+			fmt.Fprintf(stdout, "not covered  %s: %s\n", c.Text, c.Untested)
 		default:
-			fmt.Fprintf(stdout, "ok          %s\n", c.Text)
+			fmt.Fprintf(stdout, "ok           %s\n", c.Text)
 		}
 	}
 
 	if wrong > 0 {
 		return exit{verdict.ExitFail,
-			errors.New("do not rely on this client: a run could report FAIL for a correct system, or PASS for a faulty system")}
+			errors.New("don't rely on this client: a run could report FAIL for a correct system, or PASS for a broken one")}
 	}
 	if unknown > 0 {
-		return exit{verdict.ExitUnknown, fmt.Errorf("it is not known whether this client reports lost answers correctly: %s not possible",
+		return exit{verdict.ExitUnknown, fmt.Errorf("can't tell whether this client reports lost replies correctly: %s could not run",
 			humanize.Count(unknown, "test"))}
 	}
 	return nil

@@ -42,28 +42,33 @@ func initCommand(stdout io.Writer) *cobra.Command {
 	var files []string
 	c := &cobra.Command{
 		Use:   "init [FOLDER]",
-		Short: "Prepare the test of a compose project, and try it without faults",
-		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). The project is an
-application, unless its files show replication, or it has only databases: see raftlab help applications.
+		Short: "Set up a compose project for testing, and run it once without faults",
+		Long: `Adds an x-raftlab section to the compose file in FOLDER (default: the current directory), then tries it on a private copy of the
+project. Your own containers and data are left alone. Run init again after any edit: once the section exists, it only tests it.
 
-For a cluster, or with --nodes, the section names the services that are nodes. A store with an HTTP API needs no code: you write its
-requests into the field http. For PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey and etcd, init writes a complete client program.
-For any other store, it writes a template: give --protocol, or --language for an HTTP API that the field http cannot describe.
-A line that begins with "unsure" names what the files do not show.
-If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add.
-A store in Go needs no compose file: give --command for each node.
+A project is tested as a cluster if its files show replication, if it contains only databases, or if you pass --nodes. Anything else is
+tested as an application (see raftlab help applications). A cluster needs a client:
 
-Then init starts a copy of the project, so your own containers and data stay as they are. It asks the containers for their ports and roles,
-and corrects its own guesses. It tries each request of the field http, and writes the lines that say what the replies mean; where it
-cannot tell, it shows the replies and the line to complete. It tests a client program,
-and adds the field functions if that lacks cas or delete. Then it runs the store for 15 seconds without faults.
-Without Docker, it runs Go source in virtual time instead.
-If there is no status, init isolates the inferred leader once in its copy, and adds the fields leader-log and election.
+  an HTTP API         no code: describe its requests under http, and init adds what the replies mean
+  a known database    init writes a complete client for PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey and etcd
+  anything else       init writes a template: pass --protocol, or --language for an HTTP API that http can't describe
 
-All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
+init probes the containers for their ports and roles, and corrects its own guesses. It tries every HTTP request; if it can't tell what a
+reply means, it prints the reply and the line to complete. It tests a client program, and sets functions if cas or delete is missing.
+Then it runs the store for 15 seconds without faults. If the store has no status, init isolates the inferred leader once, and sets
+leader-log and election.
+
+A Go store needs no compose file: pass --command for each node. If the nodes are built from a Go module, init records their package for
+--backend virtual, or tells you what to add. Without Docker, it runs the Go source in virtual time.
+
+Lines that start with "review" point out what init couldn't work out. The last lines say what to run next.`,
+		Example: `  raftlab init                      # the compose project in this directory
+  raftlab init --nodes db1,db2,db3  # test these services as a cluster
+  raftlab init --protocol grpc      # write a client template for gRPC
+  raftlab init --command './cmd/kv --id 1' --command './cmd/kv --id 2'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usage("init takes one folder, not %d", len(args))
+				return usage("init takes one directory, but got %d", len(args))
 			}
 			return nil
 		},
@@ -84,7 +89,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			}
 			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    %s init%s    # tries the section without faults\n", ownname.Command(),
+				fmt.Fprintf(stdout, "next    %s init%s    # runs the project once without faults\n", ownname.Command(),
 					strings.TrimSuffix(" "+humanize.Quoted(dir), " ."))
 				return nil
 			}
@@ -93,24 +98,24 @@ All else stays as it is. After a change, run init again: it then only tests. The
 	}
 
 	c.Flags().StringSliceVarP(&files, "compose", "f", nil,
-		"use this compose `file` in place of a folder; can be repeated, and the first gets the section")
+		"use this compose `file` instead of a directory; repeatable, and x-raftlab goes into the first file")
 	c.Flags().StringVar(&o.nodes, "nodes", "",
-		"names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
-	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
+		"services that form the cluster, such as db1,db2,db3 or db* (default: detected)")
+	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this compose profile; repeatable")
 	c.Flags().StringVar(&o.language, "language", "python",
-		"write a client program in python or go, also for HTTP; for the library of a store in Go, the default is go")
+		"generate a client in python or go, even for an HTTP API; defaults to go for a Go store's client library")
 	c.Flags().StringVar(&o.protocol, "protocol", "",
-		"what clients speak: "+strings.Join(protocols, ", ")+" (default: what the Go source shows, or http)")
+		"client protocol: "+strings.Join(protocols, ", ")+" (default: detected from the Go source, or http)")
 	c.Flags().StringArrayVar(&o.commands, "command", nil,
-		"for a store in Go: the command `line` of a node, such as './cmd/kv --id 1'; repeat it for each node")
-	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files, but start nothing")
+		"command `line` of one node of a Go store, such as './cmd/kv --id 1'; repeat for each node")
+	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files without starting anything")
 	return c
 }
 
 // projectOf returns the value of --system for the folder in the arguments, or for the files of -f.
 func projectOf(args, files []string) (string, error) {
 	if len(args) > 0 && len(files) > 0 {
-		return "", usage("give either a folder or -f, not both")
+		return "", usage("pass either a directory or -f, not both")
 	}
 	for _, file := range files {
 		_, err := os.Stat(file)
@@ -145,7 +150,7 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	case err == nil:
 		return keepSection(stdout, f, o)
 	case errors.As(err, &none) && len(none.Others) > 0:
-		return false, usage("%w; give -f FILE for each file of the project", none)
+		return false, usage("%w; pass each of the project's compose files with -f FILE", none)
 	case errors.Is(err, fs.ErrNotExist):
 		return false, explainMissingFile(stdout, dir)
 	case !errors.Is(err, folder.ErrNoSection):
@@ -174,7 +179,7 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	}
 
 	if p.Application && o.protocol != "" {
-		return false, usage("--protocol has no effect, because %s looks like an application; name the nodes of a cluster with --nodes", path)
+		return false, usage("--protocol has no effect, because %s looks like an application; to test a cluster, list its nodes with --nodes", path)
 	}
 	if p.Application {
 		return false, writeApplication(stdout, path, text, p)
@@ -182,16 +187,16 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 
 	fmt.Fprintf(stdout, "found   %s: %s\n", p.System, strings.Join(p.Nodes, ", "))
 	if len(p.Others) > 0 {
-		fmt.Fprintf(stdout, "        not nodes, so an isolated node cannot reach them: %s\n", strings.Join(p.Others, ", "))
+		fmt.Fprintf(stdout, "        other services (an isolated node can't reach them): %s\n", strings.Join(p.Others, ", "))
 	}
 	choseOneNode := len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == ""
 	if len(p.Users) > 0 || choseOneNode {
-		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, "+
-			"and run %s hunt on the folder: see %s help applications\n",
+		fmt.Fprintf(stdout, "note    this section tests the cluster's guarantees; to test whether %s survive faults, delete it "+
+			"and run %s hunt on the directory (see %s help applications)\n",
 			cmp.Or(strings.Join(p.Users, ", "), "the other services"), ownname.Command(), ownname.Command())
 	}
 	for _, doubt := range p.Doubts {
-		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
+		fmt.Fprintf(stdout, "review  %s\n", doubt)
 	}
 
 	mains, sure := goPackages(f, p.Profile, services, p.Nodes[0])
@@ -216,20 +221,20 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 
 // keepSection is prepareFolder for a project that has the section already.
 func keepSection(stdout io.Writer, f *folder.Folder, o initOptions) (adapt bool, err error) {
-	fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", f.File())
+	fmt.Fprintf(stdout, "kept    %s already has an x-raftlab section\n", f.File())
 	switch {
 	case o.nodes != "":
-		return false, usage("--nodes: change the nodes in the section x-raftlab of %s", f.File())
+		return false, usage("--nodes: edit nodes in the x-raftlab section of %s instead", f.File())
 	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
-		return false, usage("--profile: change the field profile in the section x-raftlab of %s", f.File())
+		return false, usage("--profile: edit profile in the x-raftlab section of %s instead", f.File())
 	case o.protocol != "":
-		return false, usage("--protocol has no effect on a client that exists; first delete it, and the section x-raftlab of %s; "+
-			"if init --command has written this file, delete all of it, and give --command again", f.File())
+		return false, usage("--protocol has no effect on an existing client; first delete the client and the x-raftlab section of %s; "+
+			"if init --command generated that file, delete the whole file and pass --command again", f.File())
 	case o.hasLanguage && f.HTTP != nil:
 		return true, switchToClient(stdout, f, o.language)
 	case o.hasLanguage && !hasTemplate(f, o.language):
-		return false, usage("--language %s has no effect, because the section x-raftlab of %s has no field http, and its client is another one; "+
-			"delete the section, and run the command again", o.language, f.File())
+		return false, usage("--language %s has no effect, because the x-raftlab section of %s already uses a different client; "+
+			"delete the section and try again", o.language, f.File())
 	case o.language == "go":
 		sayMissingGo(stdout, f)
 	}
@@ -259,10 +264,10 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	}
 	section := p.Section(client)
 	if o.usesLibrary() {
-		section += "  functions: get,put # add delete, cas and status when the client has them\n"
+		section += "  functions: get,put # add delete, cas and status once the client implements them\n"
 	}
 	if len(o.commands) > 0 && overlay.Supported() == nil {
-		section += "  backend: virtual # delete this line for containers\n"
+		section += "  backend: virtual # delete this line to run in containers\n"
 	}
 	if err := appendSection(stdout, path, text, survey.Mark(section)); err != nil {
 		return false, err
@@ -270,20 +275,20 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 
 	if p.Client == "" {
 		if !p.Known {
-			fmt.Fprintf(stdout, "adapt   the field http in %s: write the requests of your store; init --protocol is for a store without HTTP\n", path)
+			fmt.Fprintf(stdout, "edit    %s: describe your store's requests under http (if it has no HTTP API, use init --protocol)\n", path)
 		}
 		return !p.Known, nil
 	}
 	if !p.Known {
-		advice := "write the routes of your HTTP API into the settings at its top; init --protocol writes a client for another protocol"
+		advice := "describe your HTTP API in the settings at the top (for another protocol, use init --protocol)"
 		if o.usesLibrary() {
-			advice = "fill in connect, get and put with the library of your store; status, command, del and cas are optional"
+			advice = "implement connect, get and put with your store's client library; status, command, del and cas are optional"
 		}
-		fmt.Fprintf(stdout, "adapt   %s: %s\n", program, advice)
+		fmt.Fprintf(stdout, "edit    %s: %s\n", program, advice)
 		return true, nil
 	}
 	if len(p.Missing) > 0 {
-		fmt.Fprintf(stdout, "adapt   the environment in this section: it lacks values that are in another file\n")
+		fmt.Fprintf(stdout, "edit    environment in x-raftlab: fill in the values that are defined in another file\n")
 		return true, nil
 	}
 	if p.Prepare != "" {
@@ -307,7 +312,7 @@ func starts(path, sql string) error {
 	if err == nil || ctx.Err() != nil {
 		return nil // a slow start is no error
 	}
-	return fmt.Errorf("%s does not start: %s; then run %s init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()), ownname.Command())
+	return fmt.Errorf("%s failed to start: %s; fix this and run %s init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()), ownname.Command())
 }
 
 // writeClient copies an example client into the folder, unless a file with its name exists.
@@ -325,7 +330,7 @@ func writeClient(stdout io.Writer, dir, example string, fill func(template []byt
 	path := filepath.Join(dir, name)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
 	if errors.Is(err, fs.ErrExist) {
-		fmt.Fprintf(stdout, "kept    %s, which exists already\n", path)
+		fmt.Fprintf(stdout, "kept    %s (already exists)\n", path)
 		return name, nil
 	} else if err != nil {
 		return "", err
@@ -347,7 +352,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	system := humanize.Quoted(dir)
 	withoutDocker := needsVirtualTime(dir)
 	if withoutDocker {
-		fmt.Fprintln(stdout, "found   no Docker, so init runs the Go source in virtual time")
+		fmt.Fprintln(stdout, "found   no Docker; running the Go source in virtual time instead")
 		system += " --backend virtual"
 	}
 
@@ -369,7 +374,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	}
 
 	if p.Virtual() {
-		fmt.Fprintln(stdout, "note    virtual time passes only while no node computes; if this run takes minutes, lower clients and rate in x-raftlab")
+		fmt.Fprintln(stdout, "note    virtual time only advances while all nodes are idle; if this run takes minutes, lower clients and rate in x-raftlab")
 	}
 
 	ctx, stop := interruptible()
@@ -378,7 +383,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p), leader.watch)
 	for corrections := 1; errors.Is(err, errCorrected) && ctx.Err() == nil; corrections++ {
 		if corrections > correctionsMax {
-			return usage("init has corrected %s %d times, and the store still replies differently; check the lines that it wrote", p.Folder().File(), correctionsMax)
+			return usage("init updated %s %d times, but the store's replies keep changing; check the lines it wrote", p.Folder().File(), correctionsMax)
 		}
 		_ = os.RemoveAll(result.Dir) // nothing was tested, and the next run removes containers that are left
 		if p, err = calm().Plan(); err == nil {
@@ -409,16 +414,16 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 			}
 		}
 		fmt.Fprintf(stdout, "next    %s run %s --system %s\n", ownname.Command(), firstFaults(p.Services), system)
-		fmt.Fprintf(stdout, "        %s hunt %s --for 10m    # tries every fault that fits\n", ownname.Command(), system)
+		fmt.Fprintf(stdout, "        %s hunt %s --for 10m    # tries every applicable fault\n", ownname.Command(), system)
 		fields := p.Folder().Flags
 		if fields["go"] != "" && (fields["go-client"] != "" || p.Described()) && !p.Virtual() {
-			fmt.Fprintf(stdout, "        %s hunt %s --for 10m --backend virtual    # the same in virtual time\n",
+			fmt.Fprintf(stdout, "        %s hunt %s --for 10m --backend virtual    # the same, in virtual time\n",
 				ownname.Command(), humanize.Quoted(dir))
 		}
 	case chaos.Fail:
-		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? "+
-			"If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
-		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # if the section and the client are right, this explains the bug\n",
+		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do %s really replicate the same data? "+
+			"If not, fix nodes in x-raftlab. Does the client read from replicas that can lag?\n", p.Services)
+		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # if x-raftlab and the client are correct, this investigates the bug\n",
 			ownname.Command(), system)
 	}
 	return exit{code: result.ExitCode}

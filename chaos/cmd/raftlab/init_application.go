@@ -17,11 +17,11 @@ import (
 func writeApplication(stdout io.Writer, path string, text []byte, p starter.Proposal) error {
 	fmt.Fprintf(stdout, "found   an application: %s\n", strings.Join(p.Others, ", "))
 	if len(p.Nodes) > 0 {
-		fmt.Fprintf(stdout, "        to test only what %s promises, delete the new section, and run %s init --nodes %[1]s\n",
+		fmt.Fprintf(stdout, "        to test only the guarantees of %s, delete the new section and run %s init --nodes %[1]s\n",
 			p.Nodes[0], ownname.Command())
 	}
 	for _, doubt := range p.Doubts {
-		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
+		fmt.Fprintf(stdout, "review  %s\n", doubt)
 	}
 	return appendSection(stdout, path, text, p.Section(""))
 }
@@ -29,11 +29,11 @@ func writeApplication(stdout io.Writer, path string, text []byte, p starter.Prop
 func appendSection(stdout io.Writer, path string, text []byte, section string) error {
 	err := starter.Append(path, section)
 	if errors.Is(err, starter.ErrNotAppended) {
-		fmt.Fprintf(stdout, "add     this section to %s, and run %s init again:\n\n", path, ownname.Command())
+		fmt.Fprintf(stdout, "add     this section to %s and run %s init again:\n\n", path, ownname.Command())
 		fmt.Fprintln(humanize.Raw(stdout), starter.Inline(text, section)) // with stars for a password, it would not work
 		return usage("%w", err)
 	} else if err == nil {
-		fmt.Fprintf(stdout, "wrote   the section x-raftlab at the end of %s\n", path)
+		fmt.Fprintf(stdout, "wrote   an x-raftlab section at the end of %s\n", path)
 	}
 	return err
 }
@@ -48,7 +48,7 @@ func tryApplication(stdout io.Writer, dir string, p *launch.Plan) error {
 	}
 	if result.Verdict == chaos.Pass {
 		fmt.Fprintf(stdout, "found   these connections: %s\n", result.Application.LinksText())
-		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # tries each fault at each service and connection\n", ownname.Command(),
+		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # tries every fault on every service and connection\n", ownname.Command(),
 			humanize.Quoted(dir))
 	}
 	return exit{code: result.ExitCode}

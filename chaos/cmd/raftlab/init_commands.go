@@ -20,7 +20,7 @@ const ownComposeFile = "raftlab.compose.yml"
 // newProjectOf is projectOf for --command. It returns a folder without a compose file, or the path of a file that does not exist.
 func newProjectOf(args, files []string) (string, error) {
 	if len(args)+len(files) > 1 {
-		return "", usage("--command writes one compose file, so give one folder, or one new name with -f")
+		return "", usage("--command writes one compose file, so pass one directory, or one new file name with -f")
 	}
 	if len(files) == 1 {
 		return newFile(files[0])
@@ -28,23 +28,23 @@ func newProjectOf(args, files []string) (string, error) {
 
 	dir := launch.AsPath(cmp.Or(cmp.Or(args...), "."))
 	if _, err := os.ReadDir(dir); err != nil {
-		return "", usage("--command needs the folder of your source: %w", err)
+		return "", usage("--command needs your source directory: %w", err)
 	}
 	f, err := launch.OpenFolder(dir)
 	switch {
 	case errors.As(err, new(composefile.NoFileError)):
 		return dir, nil
 	case err == nil:
-		return "", usage("--command: %s has the section x-raftlab already; %s", f.File(), keepAdvice)
+		return "", usage("--command: %s already has an x-raftlab section; %s", f.File(), keepAdvice)
 	}
 	return newFile(filepath.Join(dir, ownComposeFile))
 }
 
-const keepAdvice = "change the commands in that file, delete it if init has written it, or give a new name with -f"
+const keepAdvice = "edit the commands in that file, delete it if init generated it, or choose a new name with -f"
 
 func newFile(path string) (string, error) {
 	if _, err := os.Lstat(path); err == nil {
-		return "", usage("--command would replace %s; %s", path, keepAdvice)
+		return "", usage("--command would overwrite %s; %s", path, keepAdvice)
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err != nil {
 		return "", usage("-f: %w", err)
@@ -58,7 +58,7 @@ func writeComposeFile(stdout io.Writer, project string, o initOptions) (*command
 		return nil, nil
 	}
 	if o.nodes != "" || len(o.profiles) > 0 {
-		return nil, usage("--command makes a node of each line, so leave out --nodes and --profile")
+		return nil, usage("each --command defines one node, so omit --nodes and --profile")
 	}
 
 	path := project
@@ -76,12 +76,12 @@ func writeComposeFile(stdout io.Writer, project string, o initOptions) (*command
 		return nil, err
 	}
 	if moduleOf(main) == "" {
-		return nil, usage("--command: %s belongs to no Go module; first run go mod init", cluster.Package)
+		return nil, usage("--command: %s is not in a Go module; run go mod init first", cluster.Package)
 	}
 
 	dockerfile := filepath.Join(dir, commandlines.DockerfileName)
 	if old, err := os.ReadFile(dockerfile); err == nil && string(old) != commandlines.Dockerfile {
-		return nil, usage("--command would replace your %s; rename or delete it", dockerfile)
+		return nil, usage("--command would overwrite your %s; rename or delete it", dockerfile)
 	}
 	if err := os.WriteFile(dockerfile, []byte(commandlines.Dockerfile), 0o644); err != nil {
 		return nil, err
@@ -91,9 +91,9 @@ func writeComposeFile(stdout io.Writer, project string, o initOptions) (*command
 	if err := os.WriteFile(path, []byte(cluster.ComposeFile()), 0o644); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(stdout, "wrote   %s: each node has a host of its own, and works in the volume %s\n", path, commandlines.WorkDir)
+	fmt.Fprintf(stdout, "wrote   %s: each node gets its own host, with the volume %s as its working directory\n", path, commandlines.WorkDir)
 	for _, doubt := range cluster.Doubts {
-		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
+		fmt.Fprintf(stdout, "review  %s\n", doubt)
 	}
 	return cluster, nil
 }

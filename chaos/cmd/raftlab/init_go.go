@@ -26,23 +26,23 @@ func proposeGo(stdout io.Writer, p *starter.Proposal, mains []string, sure bool)
 	switch {
 	case sure:
 		p.Go = mains[0]
-		fmt.Fprintf(stdout, "found   the Go package %s: --backend virtual runs it in virtual time, "+
-			"where a seed repeats a run exactly\n", p.Go)
+		fmt.Fprintf(stdout, "found   the Go package %s: --backend virtual runs it under deterministic simulation, "+
+			"where a seed reproduces a run exactly\n", p.Go)
 	case len(mains) > 0:
-		fmt.Fprintf(stdout, "unsure  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, "+
+		fmt.Fprintf(stdout, "review  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, "+
 			"such as go: %s\n", someOf(mains))
 	case p.Known && p.Prepare == "":
 		return
 	default:
 		fmt.Fprintln(stdout, "found   no Go source: --backend virtual runs the nodes from their images, in any language")
-		fmt.Fprintf(stdout, "        a Go program is cheaper there if x-raftlab names its main package, such as go: %s\n", anyGo)
+		fmt.Fprintf(stdout, "        a Go program runs faster there if x-raftlab names its main package, such as go: %s\n", anyGo)
 	}
 
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
 	} else if len(mains) > 0 && p.Client != "" {
-		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; "+
-			"init --language go writes one if the file has no x-raftlab")
+		fmt.Fprintln(stdout, "        a Go client (go-client) runs faster there; "+
+			"init --language go generates one if there is no x-raftlab section yet")
 	}
 }
 
@@ -59,10 +59,10 @@ func sayMissingGo(stdout io.Writer, f *folder.Folder) {
 		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))
 	}
 	if f.Flags["go-client"] == "" && f.HTTP == nil {
-		missing = append(missing, "go-client: the package or file of a client in Go; init writes one if you delete the section")
+		missing = append(missing, "go-client: the package or file of a Go client; init generates one if you delete the section")
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(stdout, "add     to run Go source with --backend virtual, the section lacks %s\n", strings.Join(missing, " and "))
+		fmt.Fprintf(stdout, "add     to run Go source with --backend virtual, x-raftlab needs %s\n", strings.Join(missing, " and "))
 	}
 }
 
@@ -74,10 +74,10 @@ func sayObstacles(stdout io.Writer, dir string) {
 	}
 	obstacles, limits := launch.InVirtualTime(f)
 	for _, obstacle := range obstacles {
-		fmt.Fprintf(stdout, "virtual --backend virtual will refuse %s\n", obstacle)
+		fmt.Fprintf(stdout, "virtual --backend virtual will reject %s\n", obstacle)
 	}
 	for _, limit := range limits {
-		fmt.Fprintf(stdout, "virtual its verdict will say: %s\n", limit)
+		fmt.Fprintf(stdout, "virtual its report will note: %s\n", limit)
 	}
 }
 

@@ -32,15 +32,15 @@ func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 	case isIncomplete:
 		return completeDescription(t.file, lacking, t.say)
 	case errors.Is(err, httpkv.ErrNotServed):
-		return program.NotReady{Answer: err.Error(), Cause: fmt.Errorf("either the system has not started "+
-			"(see nodes/*/log in the directory of the run), or the field http does not fit it: %w", err)}
+		return program.NotReady{Answer: err.Error(), Cause: fmt.Errorf("either the system didn't start "+
+			"(see nodes/*/log in the run directory), or the http description doesn't match it: %w", err)}
 	case err != nil && ctx.Err() == nil:
 		return misfit{err}
 	case err != nil:
 		return err
 	}
 
-	t.say("http    the replies fit the requests in x-raftlab")
+	t.say("http    the store's replies match the description in x-raftlab")
 	for _, note := range notes {
 		t.say("note    " + note)
 	}
@@ -51,7 +51,7 @@ func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 func completeDescription(file string, lacking *httpkv.Incomplete, say func(string)) error {
 	for _, line := range lacking.Lines {
 		if err := folder.SetHTTPField(file, line.Field, line.String()); err != nil {
-			return misfit{fmt.Errorf("%w · init cannot do this: %v", lacking, err)}
+			return misfit{fmt.Errorf("%w · init couldn't edit the file: %v", lacking, err)}
 		}
 		say("wrote   " + line.String())
 	}
@@ -71,21 +71,21 @@ func tryMembership(ctx context.Context, stdout io.Writer, calm *launch.Plan, fla
 		return nil
 	}
 	if change == "" {
-		fmt.Fprintln(stdout, "unsure  init has not tried the request add, because that needs a spare node, a service with the profile raftlab-spare")
+		fmt.Fprintln(stdout, "note    the add request is not covered: it needs a spare node (a service with the raftlab-spare profile)")
 		return nil
 	}
 
-	fmt.Fprintf(stdout, "check   init changes the members once, with the fault %s\n", change)
+	fmt.Fprintf(stdout, "check   trying one membership change (%s)\n", change)
 	_, result, err := injectOnce(ctx, flags, fmt.Sprintf("at 1s %s for 1s\nend 3s\n", change))
 	if err != nil {
 		return err
 	}
 	if result.Verdict == chaos.Fail {
-		fmt.Fprintf(stdout, "note    this run has shown a violation, which a hunt will explain: see %s\n", result.Dir)
+		fmt.Fprintf(stdout, "note    this run found a violation (see %s); a hunt will investigate it\n", result.Dir)
 		return nil
 	}
 	if result.Faults[0].Evidence.Outcome == fault.Verified {
-		fmt.Fprintln(stdout, "        the store has changed its members")
+		fmt.Fprintln(stdout, "        the membership change succeeded")
 		return nil
 	}
 
@@ -94,7 +94,7 @@ func tryMembership(ctx context.Context, stdout io.Writer, calm *launch.Plan, fla
 		return err
 	}
 	name, answer := unconfirmedChange(record.Commands.Commands)
-	return exit{verdict.ExitUsage, fmt.Errorf("%s: %s: the members did not change as requested · %s · see %s",
+	return exit{verdict.ExitUsage, fmt.Errorf("%s: %s: the membership did not change as requested · %s · see %s",
 		api.Fields[name].Place, name, cmp.Or(answer, result.Reason), result.Dir)}
 }
 

@@ -45,15 +45,15 @@ func switchToClient(stdout io.Writer, f *folder.Folder, language string) error {
 		fields["prepare"] = strings.TrimPrefix(f.Prepare+" && "+p.Prepare, " && ")
 	}
 	if err := folder.ReplaceHTTP(f.File(), fields); err != nil {
-		return usage("--language: %w; delete the section x-raftlab, and run the command again", err)
+		return usage("--language: %w; delete the x-raftlab section and try again", err)
 	}
 
-	fmt.Fprintf(stdout, "changed client: %s, in place of the field http, which is now a comment\n", fields["client"])
-	fmt.Fprintf(stdout, "adapt   %s: it has your requests and paths; write what the replies mean into the settings at its top\n",
+	fmt.Fprintf(stdout, "changed client: %s replaces http, which is now commented out\n", fields["client"])
+	fmt.Fprintf(stdout, "edit    %s: your requests and paths were copied; declare what the replies mean in the settings at the top\n",
 		templatePath(f, language))
 	for _, name := range []string{"headers", "token", "encoding", "roles", "status-port", "add", "transfer"} {
 		if _, isSet := f.HTTP.Fields[name]; isSet {
-			fmt.Fprintf(stdout, "        init has not carried over the field %s, so add it to the client\n", name)
+			fmt.Fprintf(stdout, "        %s was not copied; add it to the client yourself\n", name)
 		}
 	}
 	return nil

@@ -47,11 +47,11 @@ const onePartition = "at 1s partition leader for 5s\nend 7s\n"
 // propose isolates the inferred leader. If another node takes over, the section gets the pattern and the time, so that later runs know both.
 func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.Flags) error {
 	if i.adopted {
-		fmt.Fprintln(stdout, "unsure  init injects no fault into your running project; remove the field project, and run init again to measure a failover")
+		fmt.Fprintln(stdout, "note    init never injects faults into your running project; to measure a failover, remove project from x-raftlab and run init again")
 		return nil
 	}
 
-	fmt.Fprintln(stdout, "check   init isolates the leader once, to see whether the lab finds its successor")
+	fmt.Fprintln(stdout, "check   isolating the leader once, to see whether the lab detects the new leader")
 	p, result, err := injectOnce(ctx, flags, onePartition)
 	if err != nil {
 		return err
@@ -61,20 +61,20 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 		return err
 	}
 	if result.Verdict == chaos.Fail {
-		fmt.Fprintf(stdout, "note    this run has also shown a violation, which a hunt will explain: see %s\n", result.Dir)
+		fmt.Fprintf(stdout, "note    this run also found a violation (see %s); a hunt will investigate it\n", result.Dir)
 	}
 
 	failover, err := inferred.FailoverDuring(result.Faults[0], result.Observed.Elections, history.Operations)
 	if errors.Is(err, inferred.ErrNoWrite) || err != nil && i.pattern == nil {
-		fmt.Fprintf(stdout, "unsure  %v; if your store should fail over, say in x-raftlab how long that takes, such as election: 1s\n", err)
+		fmt.Fprintf(stdout, "review  %v; if your store should fail over, declare how long that takes in x-raftlab, such as election: 1s\n", err)
 		return nil
 	}
 	if err == nil && i.pattern != nil {
 		err = i.requireLine(result.Dir, failover.Node)
 	}
 	if err != nil {
-		return exit{verdict.ExitUnknown, fmt.Errorf("the pattern '%s' has shown no failover: %w; see %s/nodes/*/log, and write the line "+
-			"of a new leader into the field leader-log, or %s", i.pattern, err, result.Dir, inferred.Off)}
+		return exit{verdict.ExitUnknown, fmt.Errorf("the pattern '%s' detected no failover: %w; see %s/nodes/*/log, and set leader-log "+
+			"to the line that a new leader logs, or to %s", i.pattern, err, result.Dir, inferred.Off)}
 	}
 	fmt.Fprintf(stdout, "        it does: %s took over, and writes succeeded again after %v\n", failover.Node, humanize.Duration(failover.Took))
 
@@ -111,7 +111,7 @@ func injectOnce(ctx context.Context, flags *launch.Flags, schedule string) (p *l
 
 	result, err = execute(ctx, io.Discard, p)
 	if err == nil && len(result.Faults) == 0 {
-		err = exit{verdict.ExitUnknown, fmt.Errorf("the run %s ended before its fault: %s", result.Dir, result.Reason)}
+		err = exit{verdict.ExitUnknown, fmt.Errorf("the run %s ended before its fault was injected: %s", result.Dir, result.Reason)}
 	}
 	return p, result, errors.Join(err, context.Cause(ctx))
 }
@@ -120,14 +120,14 @@ func injectOnce(ctx context.Context, flags *launch.Flags, schedule string) (p *l
 func (i inference) requireLine(dir, successor string) error {
 	log, err := harness.ReadFile(dir, filepath.Join("nodes", successor, "log"))
 	if err == nil && !slices.ContainsFunc(strings.Split(string(log), "\n"), i.pattern.MatchString) {
-		return fmt.Errorf("%s took over without such a line", successor)
+		return fmt.Errorf("%s took over without logging a matching line", successor)
 	}
 	return err
 }
 
 func addField(stdout io.Writer, file, field string) {
 	if err := survey.AddField(file, field); err != nil {
-		fmt.Fprintf(stdout, "add     %s to x-raftlab; init cannot do this: %v\n", field, err)
+		fmt.Fprintf(stdout, "add     %s to x-raftlab; init couldn't edit the file: %v\n", field, err)
 		return
 	}
 	fmt.Fprintf(stdout, "changed %s\n", field)

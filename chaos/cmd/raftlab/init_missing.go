@@ -13,9 +13,9 @@ import (
 
 // exampleCluster is a compose file for three equal nodes.
 const exampleCluster = `x-node: &node
-  build: .          # the folder of your Dockerfile; a Go program needs none in virtual time
-  expose: [8000]    # the port for clients; listen on 0.0.0.0
-  volumes: [/data]  # where a node keeps its files
+  build: .          # directory with your Dockerfile; Go programs don't need one in virtual time
+  expose: [8000]    # client port; listen on 0.0.0.0
+  volumes: [/data]  # data directory
 services:
   n1: {<<: *node, command: [--id, n1, --peers, "n2:8000,n3:8000", --data, /data]}
   n2: {<<: *node, command: [--id, n2, --peers, "n1:8000,n3:8000", --data, /data]}
@@ -28,21 +28,21 @@ func explainMissingFile(stdout io.Writer, dir string) error {
 	root, _ := filepath.Abs(dir) // without a working directory, there is no source
 	if mains := mainPackages(root); len(mains) > 0 {
 		main, _ := filepath.Rel(root, mains[0]) // both paths are absolute
-		fmt.Fprintf(stdout, "found   Go source, for which init needs only the command line of each node, such as:\n"+
+		fmt.Fprintf(stdout, "found   Go source; init only needs each node's command line, for example:\n"+
 			"        %s init --command %s --command ...\n", ownname.Command(),
 			humanize.Quoted("./"+main+" --id 1 --listen :8001 --peers localhost:8002,localhost:8003"))
 	}
-	fmt.Fprintf(stdout, "example a %s for a cluster; change the arguments to those of your program:\n\n%s\n",
+	fmt.Fprintf(stdout, "example a %s for a cluster; replace the arguments with your own:\n\n%s\n",
 		folder.ComposeFile, exampleCluster)
 
 	below := composefile.InSubfolders(dir)
 	if len(below) == 0 {
-		return usage("%s has no compose file, such as %s; write one, or run init in the folder of your project", dir, folder.ComposeFile)
+		return usage("%s has no compose file, such as %s; create one, or run init in your project's directory", dir, folder.ComposeFile)
 	}
 
 	for _, file := range below {
 		fmt.Fprintf(stdout, "found   %s; if it starts your system: %s init -f %s\n",
 			humanize.Printable(file), ownname.Command(), humanize.Quoted(file))
 	}
-	return usage("%s has no compose file, but its subfolders have %d; choose one with -f FILE", dir, len(below))
+	return usage("%s has no compose file, but its subdirectories have %d; choose one with -f FILE", dir, len(below))
 }

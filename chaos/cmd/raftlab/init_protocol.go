@@ -26,7 +26,7 @@ func (o initOptions) usesLibrary() bool { return o.protocol != "" && o.protocol 
 func (o initOptions) checkProtocol() error {
 	switch {
 	case o.protocol != "" && !slices.Contains(protocols, o.protocol):
-		return usage("--protocol %q is not known; use %s", o.protocol, strings.Join(protocols, ", "))
+		return usage("unknown --protocol %q; use %s", o.protocol, strings.Join(protocols, ", "))
 	case o.protocol == "net/rpc" && o.hasLanguage && o.language != "go":
 		return usage("--protocol %s has no client in %s; use --language go", o.protocol, o.language)
 	}
@@ -39,7 +39,7 @@ func (o *initOptions) chooseClient(stdout io.Writer, p *starter.Proposal, main s
 	if o.protocol == "" && main != "" && mayBeGo && !p.Known {
 		o.protocol = protocolOf(main)
 		if o.usesLibrary() {
-			fmt.Fprintf(stdout, "found   a server for %s in the source; if clients use another protocol, give --protocol\n", o.protocol)
+			fmt.Fprintf(stdout, "found   a %s server in the source; if clients use another protocol, pass --protocol\n", o.protocol)
 		}
 	}
 

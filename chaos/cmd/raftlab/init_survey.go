@@ -19,7 +19,7 @@ import (
 )
 
 // errCorrected ends a start whose settings init has just corrected.
-var errCorrected = errors.New("the section x-raftlab has changed")
+var errCorrected = errors.New("the x-raftlab section changed")
 
 // surveyor is a backend that checks the section x-raftlab against the project, as soon as its containers run.
 type surveyor struct {
@@ -49,15 +49,15 @@ func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, cop
 	}
 
 	for _, line := range r.Seen {
-		s.say("asked   " + line)
+		s.say("probed  " + line)
 	}
 	for _, line := range r.Unsure {
-		s.say("unsure  " + line)
+		s.say("review  " + line)
 	}
 
 	if !s.guessed || !r.Checked {
 		for _, line := range r.Corrections() {
-			s.say("check   the running project suggests for x-raftlab: " + line)
+			s.say("check   based on the running project, x-raftlab should have: " + line)
 		}
 		return nil
 	}
@@ -88,7 +88,7 @@ func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 			return err
 		}
 		if has := harness.Kinds(t.System); !slices.Contains(has, linearizability.Put) || !slices.Contains(has, linearizability.Get) {
-			t.Say("unsure  init does not check the nodes and their ports, because that needs a client with the functions put and get")
+			t.Say("note    nodes and ports are not covered: checking them needs a client that supports put and get")
 			return nil
 		}
 

@@ -41,7 +41,7 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 		return nil, err
 	}
 	if adopted, ok := c.(control.Adopter); ok && !adopted.Started() {
-		t.say("the field project of x-raftlab selects running containers, and faults will hit them; without it, the lab starts a copy")
+		t.say("project in x-raftlab selects your running containers, and faults will hit them; remove it to test a private copy")
 	}
 
 	test := t.test
@@ -68,7 +68,7 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var said time.Time
-	last := errors.New("no node has answered the client program in time")
+	last := errors.New("no node answered the client program in time")
 	for began := time.Now(); ; {
 		err := test()
 		notReady := program.NotReady{}
@@ -84,7 +84,7 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 		isDue := time.Since(began) >= usualWait && time.Since(said) >= remindEvery
 		if isDue && ctx.Err() == nil {
 			said = time.Now()
-			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s",
+			t.say(fmt.Sprintf("wait    no node accepts writes yet; retrying for up to %s; %s",
 				humanize.Duration((patience - time.Since(began)).Round(time.Second)), notReady.Answer))
 		}
 		select {
@@ -126,7 +126,7 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 
 		unfilled := unfilledFunction.FindString(err.Error())
 		if unfilled != "" {
-			return fmt.Errorf("the client program %s is not complete: %s, and run the command again", strings.Join(t.client.Command, " "), unfilled)
+			return fmt.Errorf("the client program %s is incomplete: %s and try again", strings.Join(t.client.Command, " "), unfilled)
 		}
 		if errors.Is(err, harness.ErrStarting) { // the next start can be faster, because a compiler keeps a part of its work
 			slow = err
@@ -147,10 +147,10 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 	answer := strings.Join(answers, "; ")
 	if later {
 		return program.NotReady{Answer: answer, Cause: fmt.Errorf("no node accepted a write in time: "+
-			"either the system has not started (see nodes/*/log in the directory of the run), "+
-			"or the client program %s does not fit it: %s", client, answer)}
+			"either the system didn't start (see nodes/*/log in the run directory), "+
+			"or the client program %s doesn't match it: %s", client, answer)}
 	}
-	return fmt.Errorf("the client program %s works with no node; change it, and run the command again: %s", client, answer)
+	return fmt.Errorf("the client program %s failed against every node; fix it and try again: %s", client, answer)
 }
 
 // dropMissingFunctions writes the field functions if the client or its system lacks one, and then returns errCorrected.
@@ -168,11 +168,11 @@ func (t trial) dropMissingFunctions(claims []program.Claim) error {
 	}
 
 	field := "functions: " + strings.Join(has, ",")
-	why := fmt.Sprintf("each %s ended with an error and had no effect", strings.Join(lacks, " and "))
+	why := fmt.Sprintf("every %s returned an error and had no effect", strings.Join(lacks, " and "))
 	if err := survey.AddField(t.file, field); err != nil {
-		return fmt.Errorf("%s, so add `%s` to x-raftlab; init cannot do this: %w", why, field, err)
+		return fmt.Errorf("%s, so add `%s` to x-raftlab; init couldn't edit the file: %w", why, field, err)
 	}
-	t.say(fmt.Sprintf("changed %s, because %s; if your system can do more, correct the client, and delete this field", field, why))
+	t.say(fmt.Sprintf("changed %s, because %s; if your system supports more, fix the client and delete this line", field, why))
 	return errCorrected
 }
 
@@ -191,12 +191,12 @@ func (t trial) report(node string, claims []program.Claim) error {
 
 	switch {
 	case t.client.Spawn != nil:
-		t.say(fmt.Sprintf("client  %s passed with %s; the tests with lost answers need containers, or %s client-test",
+		t.say(fmt.Sprintf("client  %s passed against %s; the lost-reply tests need containers or %s client-test",
 			humanize.Count(passed, "test"), node, ownname.Command()))
 	case passed > 0:
-		t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
+		t.say(fmt.Sprintf("client  %s passed against %s, with requests and replies being dropped", humanize.Count(passed, "test"), node))
 	default:
-		t.say("client  no test with lost answers has passed with " + node)
+		t.say("client  no lost-reply test passed against " + node)
 	}
 
 	var text bytes.Buffer

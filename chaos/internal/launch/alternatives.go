@@ -29,7 +29,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
 
 	plain, err := p.plainSettings(slices.Concat(groups...))
 	if err != nil {
-		return nil, nil, usage("the alternatives of x-raftlab: %w", err)
+		return nil, nil, usage("alternatives in x-raftlab: %w", err)
 	}
 	if len(groups) == 0 || p.Virtual() {
 		return groups, nil, nil
@@ -41,7 +41,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
 
 	_, _, err = p.overrideFor(plain)
 	if err != nil {
-		return nil, nil, usage("the alternatives of x-raftlab: %w", err)
+		return nil, nil, usage("alternatives in x-raftlab: %w", err)
 	}
 	return groups, nil, nil
 }
@@ -53,7 +53,7 @@ func (p *Plan) startedByOthers() (why string) {
 		return "only the nodes of a compose file with a client, and nodes in virtual time, can get settings"
 	}
 	if p.Project != "" {
-		return fmt.Sprintf("the project %s runs already, but nodes get settings only at their start; omit --project", p.Project)
+		return fmt.Sprintf("the project %s is already running, but settings only apply at startup; omit --project", p.Project)
 	}
 	return ""
 }
@@ -64,7 +64,7 @@ func (p *Plan) checkSettings() error {
 		return nil
 	}
 	if why := p.startedByOthers(); why != "" {
-		return usage("%s has a line `setting`: %s", p.origin, why)
+		return usage("%s has a `setting` line: %s", p.origin, why)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (p *Plan) addSettings(o *compose.Options, dir string) error {
 	}
 	source, override, err := p.overrideFor(p.nodeSettings())
 	if err != nil {
-		return usage("%s has a line `setting`: %w", p.origin, err)
+		return usage("%s has a `setting` line: %w", p.origin, err)
 	}
 	path := filepath.Join(dir, "settings.yaml")
 	o.File = ""

@@ -62,7 +62,7 @@ func (p *Plan) plainSettings(settings []string) ([]string, error) {
 
 		fitting := slices.DeleteFunc(slices.Clone(alternatives), func(other string) bool { return !standsFor(text, other) })
 		if len(fitting) != 1 {
-			return nil, fmt.Errorf("the lab stores no secret, so the setting %q must fit one of the alternatives in x-raftlab, but it fits %d; "+
+			return nil, fmt.Errorf("the lab never stores secrets, so the setting %q must match exactly one alternative in x-raftlab, but it matches %d; "+
 				"each star stands for one byte", text, len(fitting))
 		}
 		plain[i] = fitting[0]

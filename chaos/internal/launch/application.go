@@ -95,7 +95,7 @@ func (p *Plan) knownChecks(load []application.Command) (r application.Regression
 	}
 	findings, err := known.Read(p.knownFile())
 	if err != nil {
-		return r, usage("the field known of x-raftlab: %w", err)
+		return r, usage("known in x-raftlab: %w", err)
 	}
 
 	for _, f := range findings {
@@ -128,7 +128,7 @@ func (p *Plan) prepareApplication(system harness.System, dir *harness.RunDir) er
 // checkApplication refuses the settings that only a cluster has, or only an application.
 func (p *Plan) checkApplication() error {
 	if !p.Application() && (p.Probe != "" || p.Baseline != "" || p.Outside != "") {
-		return usage("--outside, --probe and --baseline are for an application, but %s is tested as a cluster", p.System)
+		return usage("--outside, --probe and --baseline only apply to an application, but %s is tested as a cluster", p.System)
 	}
 	if !p.Application() {
 		return nil
@@ -171,7 +171,7 @@ func (p *Plan) fitsApplication(services []string) error {
 	}
 	for _, e := range p.Schedule.Events {
 		if e.Fault.Target.NeedsLeader() || fault.Target(e.Fault.Params["from"]).NeedsLeader() || e.Fault.HitsClients() {
-			return usage("%s: %s: an application has neither a leader nor clients of the lab; name its services, as in --faults 'kill %s'",
+			return usage("%s: %s: an application has no leader and no lab clients; name its services, as in --faults 'kill %s'",
 				p.origin, e.Fault, services[0])
 		}
 	}

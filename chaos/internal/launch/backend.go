@@ -70,7 +70,7 @@ func findBackend(name string) (backend, error) {
 }
 
 func unknownBackend(name string) error {
-	return usage("--backend %q is none of %s", name, strings.Join(BackendNames(), ", "))
+	return usage("--backend %q must be one of %s", name, strings.Join(BackendNames(), ", "))
 }
 
 // flagRule says how a flag combines with others.
@@ -92,7 +92,7 @@ func (f *Flags) chooseBackend() (backend, error) {
 	named := f.given("backend") && f.Backend != auto
 	switch {
 	case named && !f.Virtual() && f.selects(composeBackend{}):
-		return nil, usage("--backend %q is not possible with a compose project; use auto, which runs it in containers, or virtual",
+		return nil, usage("--backend %q can't be used with a compose project; use auto, which runs it in containers, or virtual",
 			f.Backend)
 	case !slices.Contains(BackendNames(), f.Backend):
 		return nil, unknownBackend(f.Backend)
@@ -139,7 +139,7 @@ func accepts(b backend, flag string) bool {
 func wrongBackend(rule flagRule, chosen, accepting backend) error {
 	switch {
 	case accepting.owner() == "" && chosen.owner() != "": // the flag selects what the nodes run
-		return usage("--%s is not possible with %s", rule.flag, chosen.owner())
+		return usage("--%s can't be used with %s", rule.flag, chosen.owner())
 	case accepts(chosen, rule.other):
 		return usage("--%s needs --backend %s; with --backend %s, use --%s", rule.flag, accepting.name(), chosen.name(), rule.other)
 	}
@@ -160,7 +160,7 @@ func (ownNodes) owner() string { return "" }
 
 func (ownNodes) checkFlags(f *Flags) (err error) {
 	if f.Nodes, err = strconv.Atoi(f.nodes); err != nil {
-		return usage("--nodes %q is not a whole number; names of services need --compose or --project", f.nodes)
+		return usage("--nodes %q is not a whole number; service names need --compose or --project", f.nodes)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (ownNodes) describe(p *Plan) string { return humanize.Count(p.Nodes, "node"
 
 func (ownNodes) fits(p *Plan) error {
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {
-		return usage("the fault upgrade needs an old build: give --binary-old PATH for processes, or --image-old IMAGE for containers")
+		return usage("the upgrade fault needs an old build: pass --binary-old PATH for processes, or --image-old IMAGE for containers")
 	}
 	return p.fitsNodes(swarm.Names(p.Nodes))
 }

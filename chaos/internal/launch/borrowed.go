@@ -22,7 +22,7 @@ func (p *Plan) Intent() []string {
 	for _, e := range p.Schedule.Events {
 		faults = sets.Union(faults, []string{humanize.Fault(e.Fault.String())})
 	}
-	injects := "inject no fault into the running project " + p.Project
+	injects := "inject no faults into the running project " + p.Project
 	if len(faults) > 0 {
 		injects = fmt.Sprintf("inject these faults into the running project %s, for about %v: %s; its clients may get errors meanwhile",
 			p.Project, p.Schedule.End.Round(time.Second), strings.Join(faults, ", "))
@@ -32,9 +32,9 @@ func (p *Plan) Intent() []string {
 	if _, removes := harness.Capability[control.KeyRemover](p.open("", "")); removes {
 		writes = "write only keys with a new prefix, and delete them at the end"
 	}
-	heals := "heal each fault, also after Ctrl-C"
+	heals := "heal every fault, even after Ctrl-C"
 	if swarm.NewNodes(p.Schedule.Events...) > 0 {
-		heals += ", and remove the members that it has added; your nodes stay members, and keep their data"
+		heals += ", and remove the members it added; your nodes remain members and keep their data"
 	}
 	return []string{injects, writes, heals}
 }

@@ -63,7 +63,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	}
 
 	if p.Backend == auto && p.backend == (processBackend{}) {
-		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `"+ownname.Command()+" doctor` says why.")
+		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `"+ownname.Command()+" doctor` explains why.")
 	}
 	p.Backend = p.backend.name()
 	if err := p.checkSettings(); err != nil {
@@ -128,7 +128,7 @@ func whyNoDocker(err error) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "Docker is not running"
 	case errors.Is(err, os.ErrPermission):
-		return "You have no permission to use Docker"
+		return "You don't have permission to use Docker"
 	}
 	return "The lab cannot use Docker"
 }

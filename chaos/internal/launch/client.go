@@ -74,7 +74,7 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 			}
 			// One list serves all workloads that the client can run.
 			if function != harness.Peek && !has(p.workload) && !slices.ContainsFunc(workload.All(), has) {
-				return nil, usage("--functions: workload %q has no function %q, nor has any other", p.Workload, function)
+				return nil, usage("--functions: workload %q has no operation %q, and neither does any other workload", p.Workload, function)
 			}
 			options.Functions = append(options.Functions, function)
 		}
@@ -99,7 +99,7 @@ func (p *Plan) hasLeaderLog() bool { return p.LeaderLog != "" && p.LeaderLog != 
 func (p *Plan) checkLeaderLog(hasStatus bool) error {
 	switch {
 	case p.hasLeaderLog() && hasStatus:
-		return usage("--leader-log has no effect, because the client has the function status")
+		return usage("--leader-log has no effect, because the client supports status")
 	case p.hasLeaderLog() && p.Pace.NoFailover:
 		return usage("--leader-log has no effect with --no-failover")
 	}

@@ -35,12 +35,12 @@ func (composeBackend) owner() string {
 
 func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.VarP(&list{to: &f.Compose}, "compose", "f",
-		"test the services of this compose `file`; can be repeated, like the option -f of docker compose")
-	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
-	s.StringVar(&f.Project, "project", "", "inject the faults into the running containers of this compose project, instead of a copy")
+		"test the services of this compose `file`; repeatable, like docker compose -f")
+	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a directory: enable this compose `profile`")
+	s.StringVar(&f.Project, "project", "", "inject faults into this compose project's running containers instead of a private copy")
 	s.Var(port{&f.Settings}, "port",
-		"with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, "+
-			"such as db*=5432,etcd*=2379 (default: the only port of the container)")
+		"with --compose or --selector: a node's container `port`; --compose also accepts one per node, "+
+			"such as db*=5432,etcd*=2379 (default: the container's only port)")
 }
 
 func (composeBackend) accepts() []flagRule {
@@ -61,7 +61,7 @@ func (composeBackend) checkFlags(f *Flags) error {
 
 	switch n, notANumber := strconv.Atoi(f.nodes); {
 	case f.Compose != "" && f.Project != "":
-		return usage("give either --compose, to start a project, or --project, to test a running project")
+		return usage("pass either --compose to start a project, or --project to test a running one")
 	case !hasAdapter && len(ofRaftd) > 0:
 		return usage("--project %s does not run raftd, but %s does; another system needs --client PROGRAM (see %s help client)",
 			f.Project, strings.Join(ofRaftd, " or "), ownname.Command())
@@ -354,7 +354,7 @@ func portsOf(text string) (map[string]int, error) {
 		name, value, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseUint(value, 10, 16)
 		if _, invalid := path.Match(name, ""); err != nil || n == 0 || name == "" || invalid != nil {
-			return nil, fmt.Errorf("%q is neither a port nor a port for some nodes, such as db*=5432", pair)
+			return nil, fmt.Errorf("%q is neither a port nor a per-node port, such as db*=5432", pair)
 		}
 		if ports[name] != 0 {
 			return nil, fmt.Errorf("%s has two ports", name)

@@ -117,8 +117,8 @@ func runningRaftd(project string) (images, projects []string) {
 
 // A removed raftd node can return only without its data. So in a running project, the lab changes only members that it has created.
 
-var errKeepsMembers = fmt.Errorf("it would remove one of your nodes, which could return only without its data; "+
-	"use the fault add, or run without --project to test a private copy: %w", harness.ErrUnsupported)
+var errKeepsMembers = fmt.Errorf("it would remove one of your nodes, which could only rejoin without its data; "+
+	"use the add fault, or run without --project to test a private copy: %w", harness.ErrUnsupported)
 
 // keepingMembers refuses the faults that replace nodes.
 type keepingMembers struct{ control.Able }
@@ -156,7 +156,7 @@ func (p *Plan) fitRunning() error {
 
 	for _, f := range p.Schedule.Planned() {
 		if f.Kind == fault.Add && int(f.Value("count")) >= len(p.running) {
-			return usage("%s: %s: the lab adds fewer members than the project has nodes (%d), so that these keep a quorum without it; "+
+			return usage("%s: %s: the lab adds fewer members than the project has nodes (%d), so that your nodes keep a quorum on their own; "+
 				"run without --project to test a private copy", p.origin, f, len(p.running))
 		}
 	}

@@ -92,7 +92,7 @@ func (p *Plan) Print(stdout io.Writer) {
 		fmt.Fprintf(stdout, "# a run first executes %q in %s\n", f.Prepare, f.Dir)
 	}
 	if longer := run.Extension(pace); longer > 0 {
-		fmt.Fprintf(stdout, "# partitions, pauses and other faults at the leader last %v longer, because an election takes %v\n",
+		fmt.Fprintf(stdout, "# partitions, pauses and other faults on the leader last %v longer, because an election takes %v\n",
 			longer, pace.Election)
 	}
 	fmt.Fprint(stdout, p.LoadedSchedule())

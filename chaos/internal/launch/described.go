@@ -108,14 +108,14 @@ func (p *Plan) checkDescription() error {
 	status := strings.Fields(api.Text("status"))
 	isGet := len(status) == 2 && status[0] == "GET" && strings.HasPrefix(status[1], "/")
 	if len(status) > 0 && !isGet {
-		return usage("%s: status: it must be a request such as \"GET /status\"; for another port, add a line such as status-port: 9000",
+		return usage("%s: status: must be a request such as \"GET /status\"; for another port, add a line such as status-port: 9000",
 			api.Fields["status"].Place)
 	}
 	if _, isValid := parseStatusPorts(api.Text("status-port")); !isValid {
-		return usage("%s: status-port: it must be a port such as 9000, or one for each node, as in n1=9001,n2=9002", api.Fields["status-port"].Place)
+		return usage("%s: status-port: must be a port such as 9000, or one for each node, as in n1=9001,n2=9002", api.Fields["status-port"].Place)
 	}
 	if encoding := api.Text("encoding"); encoding != "" && encoding != "base64" {
-		return usage("%s: encoding: %q is not known; the only encoding is base64", api.Fields["encoding"].Place, encoding)
+		return usage("%s: encoding: unknown encoding %q; only base64 is supported", api.Fields["encoding"].Place, encoding)
 	}
 
 	roleOf := map[string]string{}
@@ -133,14 +133,14 @@ func (p *Plan) checkDescription() error {
 		hasOther := api.Text(pair[1]) != "" || f.Commands[pair[1]] != nil
 		if api.Text(pair[0]) != "" && !hasOther {
 			other, _ := xraftlab.FindHTTP(pair[1])
-			return usage("%s: %s: it needs the field %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.Example)
+			return usage("%s: %s: requires %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.Example)
 		}
 	}
 	for name := range f.Commands {
 		field, _ := xraftlab.FindHTTP(name)
 		isRequest := field.Form == xraftlab.Request || field.Form == xraftlab.Requests
 		if isRequest && api.Text(name) != "" {
-			return usage("%s: %s: the field commands has it too; delete one of the two", api.Fields[name].Place, name)
+			return usage("%s: %s: also defined under commands; delete one of the two", api.Fields[name].Place, name)
 		}
 	}
 

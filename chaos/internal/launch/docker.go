@@ -23,9 +23,9 @@ func (dockerBackend) name() string  { return "docker" }
 func (dockerBackend) title() string { return "Containers" }
 
 func (dockerBackend) register(f *Flags, s *pflag.FlagSet) {
-	s.StringVar(&f.Image, "image", "", "image of a node, for --backend docker (default: the image of the system, for raftd built from the current source)")
+	s.StringVar(&f.Image, "image", "", "node image, for --backend docker (default: the system's image; raftd's is built from the current source)")
 	s.StringVar(&f.OldImage, "image-old", "",
-		"an older image, for --backend docker: the nodes start with it, and the fault upgrade replaces it")
+		"older image that the nodes start with and the upgrade fault replaces, for --backend docker")
 }
 
 func (dockerBackend) accepts() []flagRule {
@@ -118,7 +118,7 @@ func (p *Plan) findImage(ctx context.Context, s *setup) (string, error) {
 // mutantImage copies the base image, and replaces raftd in the copy by a raftd with the planted bug.
 func (p *Plan) mutantImage(ctx context.Context, name string, base docker.Image, temp *scratch.Dir) (string, error) {
 	if len(base.EntryPoint) == 0 {
-		return "", fmt.Errorf("image %s has no entry point, so the lab cannot find raftd in this image", name)
+		return "", fmt.Errorf("image %s has no entrypoint, so the lab can't find raftd in it", name)
 	}
 	built, err := p.buildMutant(ctx, temp.Path())
 	if err != nil {

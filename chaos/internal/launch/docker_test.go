@@ -59,7 +59,7 @@ func TestTheScenarioEverythingReportsUnsupportedDiskFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := printed(p)
-	if !strings.Contains(said, "disk-hang") || !strings.Contains(said, "power-cut: docker: the lab cannot inject disk faults into containers of this engine") {
+	if !strings.Contains(said, "disk-hang") || !strings.Contains(said, "power-cut: docker: the lab cannot inject disk faults with this Docker daemon") {
 		t.Errorf("the dry run must succeed and list disk-hang and power-cut as unsupported:\n%s", said)
 	}
 	for line := range strings.Lines(said) {

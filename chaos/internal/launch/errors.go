@@ -34,7 +34,7 @@ func FlagError(command string, err error) error {
 	if !errors.As(err, &invalid) {
 		return usage("%w; %s --help-all lists the flags", err, command)
 	}
-	wanted := map[string]string{"int": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a time such as 10s"}
+	wanted := map[string]string{"int": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a duration such as 10s"}
 	want, known := wanted[invalid.GetFlag().Value.Type()]
 	if !known {
 		return usage("%w", err)

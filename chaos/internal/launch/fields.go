@@ -31,12 +31,12 @@ var knownField = xraftlab.Known.Name
 func (f Flags) over(values map[string]string) (Flags, error) {
 	for _, name := range xraftlab.CommandOnly {
 		if _, set := values[name]; set {
-			return f, usage("--system %s: the field %s of x-raftlab has no effect; remove it, and give --%[2]s on the command line",
+			return f, usage("--system %s: the field %s has no effect in x-raftlab; remove it and pass --%[2]s on the command line",
 				f.System, name)
 		}
 	}
 	if values["faults"] != "" && values["schedule"] != "" {
-		return f, usage("--system %s: x-raftlab must have only one of the fields faults and schedule", f.System)
+		return f, usage("--system %s: x-raftlab can have faults or schedule, but not both", f.System)
 	}
 
 	f.forCommand(values)

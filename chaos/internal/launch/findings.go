@@ -21,7 +21,7 @@ func (p *Plan) KnownFindings() ([]known.Finding, error) {
 
 	findings, err := known.Read(p.knownFile())
 	if err != nil {
-		return nil, usage("the field known of x-raftlab: %w", err)
+		return nil, usage("known in x-raftlab: %w", err)
 	}
 	return findings, nil
 }

@@ -63,105 +63,105 @@ func (f *Flags) section(title string, register func(*pflag.FlagSet)) {
 
 func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.StringVar(&f.Seed, "seed", "",
-		"number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
+		"seed for the faults, their targets and the operations (default: random, and printed)")
 	s.StringVar(&f.System, "system", raftd.name,
-		"system to test: a compose file or its folder, such as . for this one, or a name from raftlab list systems, "+
-			"such as raftd or etcd; several are separated by commas")
+		"system to test: a compose file or its directory, such as ., or a name from raftlab list systems, "+
+			"such as raftd or etcd; separate several with commas")
 	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
 	s.StringVar(&f.nodes, "nodes", "5",
-		"number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
+		"number of nodes; with --compose or --project: the services that form the cluster, such as db1,db2,db3 or db*")
 	s.StringVar(&f.NotPromised, "not-promised", "",
-		"what the system does not promise, so that a hunt does not test it: "+
-			strings.Join(promise.Names(), ", ")+", types of faults, or none")
+		"guarantees that the system doesn't make, which a hunt skips: "+
+			strings.Join(promise.Names(), ", ")+", fault types, or none")
 	s.StringVar(&f.Faults, "faults", "",
-		"run a random schedule of these faults instead of a scenario, for example 'partition,kill leader,delay all delay=80ms'")
-	s.DurationVar(&f.For, "for", time.Minute, "length of a run with random faults: those of --faults, or else those of the scenario default")
+		"inject these faults at random instead of running a scenario, for example 'partition,kill leader,delay all delay=80ms'")
+	s.DurationVar(&f.For, "for", time.Minute, "how long to inject random faults: those in --faults, or else those of the default scenario")
 	s.StringVar(&f.ScheduleFile, "schedule", "",
-		"run the schedule in this file instead of a scenario, or each *.txt in this folder; to see an example of the format, use --dry-run")
-	s.IntVar(&f.Count, "count", 1, "number of runs of each scenario; each has a new seed, unless --seed is given")
-	s.StringVar(&f.Out, "out", "runs", "directory in which the run directory is made")
+		"run the schedule in this file instead of a scenario, or every *.txt in this directory; --dry-run prints an example")
+	s.IntVar(&f.Count, "count", 1, "number of runs per scenario, each with a new seed unless --seed is set")
+	s.StringVar(&f.Out, "out", "runs", "parent directory for run directories")
 	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
 }
 
 func (f *Flags) registerApplications(s *pflag.FlagSet) {
-	s.StringVar(&f.Probe, "probe", "", "`paths` for which the lab asks published ports instead of /, such as api=/health,api:9229=none")
-	s.Var(&list{to: &f.Outside}, "outside", "`services` that are mocks: their connections get faults, but they are neither stopped nor judged")
-	s.DurationVar(&f.StartWithin, "start-within", 0, "how long the lab waits at the start for ports, health checks and jobs (default 2m)")
-	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
+	s.StringVar(&f.Probe, "probe", "", "`paths` to probe on published ports instead of /, such as api=/health,api:9229=none")
+	s.Var(&list{to: &f.Outside}, "outside", "`services` that are mocks: their connections get faults, but they are never stopped or checked")
+	s.DurationVar(&f.StartWithin, "start-within", 0, "how long to wait at startup for ports, health checks and jobs (default 2m)")
+	s.Var((*size)(&f.CopyMax), "copy-max", "size limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
 	s.StringVar(&f.Baseline, "baseline", "",
-		"compare the project with the baseline.json of a hunt in this `file`, instead of watching it first")
+		"use this baseline.json `file` from a hunt instead of measuring a baseline first")
 }
 
 func (f *Flags) registerClients(s *pflag.FlagSet) {
-	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
+	s.StringVar(&f.Client, "client", "", "client program, in any language (see raftlab help client)")
 	s.StringVar(&f.Functions, "functions", "",
-		"functions that the client program has, such as get,put (default: all functions of the workload)")
+		"operations that the client program supports, such as get,put (default: all of the workload's)")
 	s.StringVar(&f.ClientCommands, "client-commands", "",
-		"commands of an administrator that the client program executes, such as compact,transfer,add,remove,member,learner")
-	s.StringVar(&f.LeaderLog, "leader-log", "", "for a client without status: a regular expression, the `pattern` of the line that a node "+
-		"logs when it becomes leader; none infers no leader (default: usual phrases, or else the node that takes writes)")
-	s.StringVar(&f.Model, "model", "", "what the system promises, if reads may be stale: eventual-registers, eventual-set, or another "+
-		"model of raftlab check; it also chooses the workload")
+		"admin commands that the client program supports, such as compact,transfer,add,remove,member,learner")
+	s.StringVar(&f.LeaderLog, "leader-log", "", "for a client without status: regexp `pattern` for the line that a node "+
+		"logs when it becomes leader; none disables leader detection (default: common phrases, or else the node that accepts writes)")
+	s.StringVar(&f.Model, "model", "", "consistency model, if reads may be stale: eventual-registers, eventual-set, or another "+
+		"raftlab check model; also selects the workload")
 	s.StringVar(&f.Level, "level", "",
-		"isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
+		"transaction isolation level that the system guarantees, such as snapshot-isolation (default strict-serializable)")
 	s.IntVar(&f.Clients, "clients", 0,
 		"number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
 	s.DurationVar(&f.OperationTimeout, "operation-timeout", 0,
-		"time that a client has for one operation, with its own retries (default 1s)")
-	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
-	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
+		"timeout for one operation, including the client's own retries (default 1s)")
+	s.IntVar(&f.Keys, "keys", 0, "number of active keys (default 10)")
+	s.Float64Var(&f.Rate, "rate", 0, "operations per second across all clients (default 100)")
 	s.IntVar(&f.AtLeader, "at-leader", 0,
 		"number of clients that send every operation to the leader, even while it is isolated or paused "+
 			"(default: depends on the scenario)")
 	s.Var((*size)(&f.ValueSize), "value-size",
 		"pad the values that clients write into registers or feeds to this size, such as 4KiB; "+
-			"the history contains them without the padding")
+			"the history omits the padding")
 }
 
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
-	s.BoolVar(&f.UntilFail, "until-fail", false, "start no further run after one has failed")
+	s.BoolVar(&f.UntilFail, "until-fail", false, "stop starting runs after the first failure")
 	s.IntVar(&f.Parallel, "parallel", 1,
-		"number of runs at the same time, if there are several; 0 means as many as the cores and the load allow")
+		"number of runs to execute in parallel; 0 picks a number from the cores and the current load")
 }
 
 func (f *Flags) registerNodes(s *pflag.FlagSet) {
 	s.StringVar(&f.Backend, "backend", auto, "where the nodes run: "+strings.Join(BackendNames(), ", "))
-	s.StringVar(&f.Mutant, "mutant", "", "plant this bug in raftd, to see whether the run finds it; raftlab list bugs prints all bugs")
-	s.StringVar(&f.TokenFile, "token-file", "", "file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
+	s.StringVar(&f.Mutant, "mutant", "", "plant this bug in raftd to see whether the run catches it (see raftlab list bugs)")
+	s.StringVar(&f.TokenFile, "token-file", "", "file with the token that raftd requires (default: $RAFTLAB_TOKEN)")
 }
 
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.StringVar(&f.Promised, "promised", "",
-		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
-			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or types of faults; "+
-			promise.PosixDisks+" also turns the warning of a hunt about a missing fsync of a directory into a FAIL")
+		"situations in which an outage is a FAIL rather than a warning, even though plain Raft may be unavailable: "+
+			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or fault types; "+
+			promise.PosixDisks+" also turns a hunt's warning about a missing directory fsync into a FAIL")
 	s.StringVar(&f.Exits, "exits", "",
-		"a regular expression, the `pattern` of the last line of a node that exits on purpose; the lab starts it again, and does not warn")
+		"regexp `pattern` for the last log line of a node that exits on purpose; the lab restarts it without a warning")
 	s.StringVar(&f.Harmless, "harmless", "",
-		"a regular expression, the `pattern` of the lines in the logs that only look like a panic or a failed assertion")
+		"regexp `pattern` for harmless log lines that look like a panic or a failed assertion")
 	s.BoolVar(&f.Autopilot, "autopilot", false,
 		"the store drops and adds voters by itself, so a stall that lasts until an absent voter returns is only a warning")
 	s.BoolVar(&f.KeepGoing, "keep-going", false,
-		"do not end the run of a cluster early when it has failed; implied in a hunt with known findings, or without the promise availability")
+		"don't stop a cluster run early when it fails; implied in a hunt with known findings, or if availability isn't guaranteed")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,
-		"FAIL if a majority of the nodes is connected, but has no leader for longer than this time; "+
-			"after a loss of the majority, --recovery is added (default: 10s, or three times a longer election, declared or measured)")
+		"FAIL if a connected majority has no leader for longer than this; "+
+			"--recovery is added after a loss of quorum (default: 10s, or three times the declared or measured election time if that is longer)")
 	s.DurationVar(&f.Bounds.Client, "served-within", 0,
-		"FAIL if a majority of the nodes is connected, but no write, no read, or no operation of a client that tries every node succeeds "+
-			"for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; "+
+		"FAIL if a majority is connected, but no write, no read, or no operation of a client that tries every node succeeds "+
+			"for longer than this (default: --leader-within plus 2s for each node, but at least three times --recovery; "+
 			"longer if --rate makes each client pause for more than 1s between operations)")
 	s.DurationVar(&f.Bounds.Converge, "converge-within", 0,
-		"FAIL if the services do not recover, or the nodes do not agree, within this time after a heal, "+
-			"or if a connected follower that is behind applies nothing for so long "+
+		"FAIL if the services don't recover, or the nodes don't converge, within this time after a heal, "+
+			"or if a connected, lagging follower applies nothing for this long "+
 			"(default 30s; with an eventual --model, 5m while their reads differ)")
 	s.IntVar(&f.Bounds.Terms, "terms-max", 0,
 		"FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
 	s.DurationVar(&f.Pace.Election, "election", 0,
-		"how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
+		"how long a leader election takes; faults and deadlines scale with it (default: declared by the system, or measured)")
 	s.DurationVar(&f.Pace.Recovery, "recovery", 0,
-		"how long a restarted node needs until it is ready (default: declared by the system, or measured)")
+		"how long a restarted node takes to become ready (default: declared by the system, or measured)")
 	s.BoolVar(&f.Pace.NoFailover, "no-failover", false,
-		"the system has no failover, so the run does not FAIL if clients have to wait while the leader is down")
+		"the system has no failover, so an outage while the leader is down is not a FAIL")
 }
 
 // given reports whether the user has set the flag, or the folder that --system names. A copy of the flag, such as that of cobra,
@@ -269,7 +269,7 @@ func (f *Flags) checkValues() error {
 
 func (f *Flags) checkParallel(b backend) error {
 	if f.Parallel > 1 && b.owner() != "" {
-		return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", f.Parallel)
+		return usage("--parallel %d won't work, because all runs share the same nodes; use --parallel 1", f.Parallel)
 	}
 	return nil
 }

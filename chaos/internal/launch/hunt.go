@@ -169,7 +169,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 
 	others := sets.Except(WorkloadNames(), slices.Concat(namedWorkloads, s.Workloads))
 	if len(others) > 0 && !p.Application() {
-		why := "the clients lack their functions; a client program lists its functions with --functions"
+		why := "the client doesn't support their operations; list a client program's operations in --functions"
 		if p.ExactWorkload {
 			why = "the settings name the workload " + p.Workload
 		}

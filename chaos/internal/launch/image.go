@@ -17,7 +17,7 @@ const NodeImage = raftkv.DefaultImage
 
 // raftdImage builds the image with the raftd of the clone around dir, and names this build for the header.
 func (s *setup) raftdImage(ctx context.Context, dir string) (string, error) {
-	defer sayIfSlow(ctx, "compiling raftd; later runs compile only what has changed").Stop()
+	defer sayIfSlow(ctx, "compiling raftd; later runs only recompile what changed").Stop()
 
 	image, err := s.imageOnce(ctx, "raftd-image", func() (string, error) { return docker.RaftdImage(ctx, dir) })
 	s.build = DescribeRaftd(ctx, dir) + ", image " + image
@@ -31,7 +31,7 @@ func (s *setup) agentImage(ctx context.Context, name string) (string, error) {
 		return name, err
 	}
 
-	defer sayIfSlow(ctx, "compiling the lab agent; later runs compile only what has changed").Stop()
+	defer sayIfSlow(ctx, "compiling the lab agent; later runs only recompile what changed").Stop()
 	return s.imageOnce(ctx, "agent-image", func() (string, error) { return docker.AgentImage(ctx) })
 }
 

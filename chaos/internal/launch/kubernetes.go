@@ -26,14 +26,14 @@ func (kubernetesBackend) owner() string {
 func (kubernetesBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Selector, "selector", "", "test the Kubernetes pods with these labels, such as app=mydb")
 	s.StringVar(&f.Namespace, "namespace", "",
-		"namespace of the pods that --selector selects (default: that of the current context of kubectl)")
+		"namespace for --selector (default: from the current kubectl context)")
 	s.StringVar(&f.PowerOff, "power-off", "",
-		"shell command that turns off a Kubernetes node, for the fault power-off; raftlab appends the name of the node")
+		"shell command that turns off a Kubernetes node, for the power-off fault; raftlab appends the node name")
 	s.StringVar(&f.PowerOn, "power-on", "",
-		"shell command that turns the Kubernetes node on again; raftlab appends the name of the node")
+		"shell command that turns the Kubernetes node back on; raftlab appends the node name")
 	s.BoolVar(&f.DeleteVolumes, "delete-volumes", false,
-		"allow the faults that delete volumes of Kubernetes pods: add, remove, replace and wipe")
-	s.StringVar(&f.InCluster, "in-cluster", "", "run the lab and its clients in the cluster, in a pod of this `image`")
+		"allow the faults that delete Kubernetes volumes: add, remove, replace and wipe")
+	s.StringVar(&f.InCluster, "in-cluster", "", "run the lab and its clients inside the cluster, in a pod with this `image`")
 }
 
 func (kubernetesBackend) accepts() []flagRule {
@@ -53,13 +53,13 @@ func (kubernetesBackend) checkFlags(f *Flags) error {
 	case f.Selector != "" && f.Client == "" && !f.given("system"):
 		return usage("--selector needs a client for your system: --client PROGRAM (see %s help client)", ownname.Command())
 	case f.Ports != "":
-		return usage("--port %s is not possible with Kubernetes; give one port for all pods", f.Ports)
+		return usage("--port %s can't be used with Kubernetes; pass one port for all pods", f.Ports)
 	case f.Selector == "" && f.Client != "":
-		return usage("--client needs --selector, which selects the pods of the nodes, such as --selector app=mydb")
+		return usage("--client needs --selector, which selects the nodes' pods, such as --selector app=mydb")
 	case f.Selector == "" && f.System != raftd.name:
-		return usage("--system %s needs --selector, which selects the pods of the nodes", f.System)
+		return usage("--system %s needs --selector, which selects the nodes' pods", f.System)
 	case f.given("nodes"):
-		return usage("--nodes is not possible with Kubernetes; use --selector to select the pods of the nodes")
+		return usage("--nodes can't be used with Kubernetes; select the pods with --selector")
 	case f.Selector == "":
 		f.Selector = raftdSelector
 	case !f.given("system"):

@@ -109,7 +109,7 @@ func CleanCaches(ctx context.Context, stdout io.Writer) error {
 func CleanPods(ctx context.Context, stdout io.Writer, out, namespace, powerOn, ended string) error {
 	healed, kept, err := kubernetes.Clean(ctx, namespace, powerOn, ended)
 	if err == nil && ended != "" && !slices.Contains(healed, ended) {
-		err = fmt.Errorf("--run %s: no run with this name has left faults in the pods", ended)
+		err = fmt.Errorf("--run %s: no run with this name left faults in the pods", ended)
 	}
 	errs := []error{err}
 
@@ -131,7 +131,7 @@ func CleanPods(ctx context.Context, stdout io.Writer, out, namespace, powerOn, e
 	return errors.Join(errs...)
 }
 
-const ownerEnded = ": the process that created it has ended"
+const ownerEnded = ": the process that created it has exited"
 
 // SayRemoved prints a line for each removed object.
 func SayRemoved(stdout io.Writer, removed []string, why string) {
@@ -170,7 +170,7 @@ func closeJournal(stdout io.Writer, path string, healed func(backend string) boo
 			what = ownname.Command() + " clean --backend kubernetes heals it"
 		default:
 			left++
-			what = "Docker does not answer; start Docker and run " + ownname.Command() + " clean again"
+			what = "Docker is not responding; start Docker and run " + ownname.Command() + " clean again"
 		}
 		fmt.Fprintf(stdout, "%s: fault #%d %s on %s (%s) was not healed by the run; %s\n",
 			filepath.Dir(path), e.Number, humanize.Fault(fmt.Sprint(e.Fault)), strings.Join(e.Nodes, " "), e.Backend, what)

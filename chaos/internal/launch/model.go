@@ -31,7 +31,7 @@ func (p *Plan) findModel() (err error) {
 	i := slices.IndexFunc(names, func(name string) bool { return models.Fits(name, p.Workload) })
 	chosen := p.ExactWorkload || p.Workload != workload.Registers.Name || p.Schedule.Workload != ""
 	if i < 0 && chosen {
-		return usage("%s %s cannot judge the workload %s; use --workload %s", source, p.Model, p.Workload, models.Workload(names[0]))
+		return usage("%s %s can't check the workload %s; use --workload %s", source, p.Model, p.Workload, models.Workload(names[0]))
 	}
 	if i < 0 {
 		i = 0

@@ -36,7 +36,7 @@ func (p *Plan) Outline(ctx context.Context) []string {
 		lines = append(lines, "outside: "+p.Outside)
 	}
 	if p.Virtual() {
-		lines = append(lines, "containers: only for a failure without faults, which a private copy of the project tries again in real time")
+		lines = append(lines, "containers: only for a failure without faults, which is retried in real time on a private copy of the project")
 	}
 	return lines
 }

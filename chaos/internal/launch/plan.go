@@ -157,7 +157,7 @@ func (p *Plan) checkPromises() error {
 		kind, _ := fault.KindOf(word) // any other word stays
 		for _, name := range append(promise.ExtrasNamed(word), word, string(kind)) {
 			if slices.Contains(notPromised, name) {
-				return usage("%s is promised and not promised; give --promised or --not-promised a list without it, or the word none", name)
+				return usage("%s is in both --promised and --not-promised; remove it from one list, or pass none", name)
 			}
 		}
 	}
@@ -218,7 +218,7 @@ func (p *Plan) findMutant() error {
 		return mutants.ClientBugError{Mutant: m}
 	}
 	if !m.InProgram() {
-		return usage("--mutant %s changes no code of raftd, so no run can show it; run %s bugs %[1]s", p.Mutant, ownname.Command())
+		return usage("--mutant %s doesn't change raftd's code, so no run can catch it; run %s bugs %[1]s", p.Mutant, ownname.Command())
 	}
 	p.planted = &m
 	return nil

@@ -20,11 +20,11 @@ func checkProbePorts(probes []application.Probe, project *types.Project) error {
 
 		for _, port := range service.Ports {
 			if port.Published == strconv.Itoa(probe.Port) {
-				return usage("--probe names %d, which is a port of the host; name it as the container sees it: %s:%d=%s",
+				return usage("--probe names %d, which is a host port; use the container port: %s:%d=%s",
 					probe.Port, probe.Service, port.Target, probe.Path)
 			}
 		}
-		return usage("the probe %s fits no published port of %s; name a port as the container sees it", probe.Path, probe.Service)
+		return usage("the probe %s matches no published port of %s; use the container port", probe.Path, probe.Service)
 	}
 	return nil
 }

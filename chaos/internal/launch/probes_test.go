@@ -17,8 +17,8 @@ func TestAProbeMustNameAPublishedPortAsItsContainerSeesIt(t *testing.T) {
 	for list, want := range map[string]string{
 		"api=/up,api:80=/up": "",
 		"api:8080=/up":       "api:80=/up",
-		"api:81=/up":         "fits no published port",
-		"db=/up":             "fits no published port",
+		"api:81=/up":         "matches no published port",
+		"db=/up":             "matches no published port",
 	} {
 		probes, err := application.ParseProbes(list)
 		if err == nil {

@@ -27,9 +27,9 @@ func (processBackend) name() string  { return "process" }
 func (processBackend) title() string { return "Local processes" }
 
 func (processBackend) register(f *Flags, s *pflag.FlagSet) {
-	s.StringVar(&f.Binary, "binary", "", "program of a node, for --backend process")
+	s.StringVar(&f.Binary, "binary", "", "node binary, for --backend process")
 	s.StringVar(&f.OldBinary, "binary-old", "",
-		"an older build of the program, for --backend process: the nodes start with it, and the fault upgrade replaces it")
+		"older binary that the nodes start with and the upgrade fault replaces, for --backend process")
 }
 
 func (processBackend) accepts() []flagRule {
@@ -42,7 +42,7 @@ func (processBackend) accepts() []flagRule {
 
 func (processBackend) resolve(p *Plan) (control.Able, error) {
 	if p.planted != nil && p.Binary != "" {
-		return nil, usage("give only one of --mutant and --binary, because raftlab compiles the planted bug from source")
+		return nil, usage("--mutant can't be used with --binary, because raftlab compiles the planted bug from source")
 	}
 	return process.Backend{Options: process.Options{DiskAgent: diskAgent(), OldBinary: p.oldBuild()}}, nil
 }
@@ -131,11 +131,11 @@ func executable(flag, path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return usage("%s %s does not exist; give the path of the program of a node", flag, path)
+		return usage("%s %s does not exist; pass the path to the node binary", flag, path)
 	case err != nil:
 		return usage("%s: %w", flag, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
-		return usage("%s %s is not a program", flag, path)
+		return usage("%s %s is not an executable", flag, path)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
 		return "", fmt.Errorf("the old build: %w", err)
 	}
 	if sum == s.tested["sha256"] {
-		return "", usage("--binary-old %s is the same program as %s, but an upgrade needs two different builds", path, s.tested["binary"])
+		return "", usage("--binary-old %s is the same binary as %s, but an upgrade needs two different builds", path, s.tested["binary"])
 	}
 	s.tested["binary_old"] = path
 	s.tested["sha256_old"] = sum

@@ -132,7 +132,7 @@ func (p *Plan) makeSchedule(seed uint64) error {
 		return p.fitsAs("scenario " + p.Scenario)
 	}
 	if p.Schedule.Check != "" && !p.Application() {
-		return usage("--schedule %s: the line check is for an application, but %s is tested as a cluster", p.ScheduleFile, p.System)
+		return usage("--schedule %s: check lines only apply to an application, but %s is tested as a cluster", p.ScheduleFile, p.System)
 	}
 	if p.Seed != "" {
 		p.Schedule.Seed = seed
@@ -235,8 +235,8 @@ func (p *Plan) fitsAs(origin string) error {
 	p.origin = origin
 	hasOldBuild := p.OldBinary != "" || p.OldImage != ""
 	if !p.Schedule.Upgrades() && hasOldBuild && !p.Reused {
-		return usage("--binary-old and --image-old need a schedule with the fault upgrade, but %s has none; "+
-			"use the scenario rolling-upgrade", p.Scenario)
+		return usage("--binary-old and --image-old need a schedule with an upgrade fault, but %s has none; "+
+			"use the rolling-upgrade scenario", p.Scenario)
 	}
 	p.fitSpares()
 	if err := p.fitRunning(); err != nil {
@@ -259,7 +259,7 @@ func (p *Plan) refuseImpossible() error {
 // possible returns an error if the backend or the system does not support the fault.
 func (p *Plan) possible(f fault.Fault, system harness.System) error {
 	ctx := context.Background()
-	hint := "; " + ownname.Command() + " doctor says what each backend can do"
+	hint := "; " + ownname.Command() + " doctor shows what each backend supports"
 	err := f.PossibleOn(ctx, p.ableFor(f), nil)
 	if err == nil || errors.Is(err, errKeepsMembers) {
 		hint = ""

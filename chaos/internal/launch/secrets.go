@@ -107,7 +107,7 @@ func (p *Plan) readSecrets() error {
 	}
 
 	if len(missing) > 0 {
-		return usage("the lab stores no secret, so give this again, with the secret in place of the stars: %s", strings.Join(missing, " "))
+		return usage("the lab never stores secrets, so pass this again with the secret instead of the asterisks: %s", strings.Join(missing, " "))
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ type adapter struct {
 
 // raftd is the default system. Plan.open opens it, because it takes more settings than the others.
 var raftd = adapter{
-	name: "raftd", about: "the Raft store of this project",
+	name: "raftd", about: "this project's Raft store",
 	image: NodeImage, program: carried.Node, module: ".", pkg: RaftdPackage,
 }
 
@@ -62,7 +62,7 @@ var adapters = []adapter{raftd, {
 		return etcd.New(etcd.Options{Image: image, Binary: binary, Serializable: true})
 	},
 }, {
-	name: "pyraft", about: "your own store with the HTTP API of PyRaft; needs --binary or --image",
+	name: "pyraft", about: "your own store with PyRaft's HTTP API; needs --binary or --image",
 	open: func(image, binary string) harness.System { return pyraft.New(image, binary) },
 }}
 
@@ -184,17 +184,17 @@ func findAdapter(name string) (adapter, error) {
 	var none composefile.NoFileError
 	switch {
 	case errors.As(err, &none) && IsPath(name) && len(none.Others) > 0:
-		return adapter{}, usage("%w; instead of the folder, give -f FILE for each file of the project", err)
+		return adapter{}, usage("%w; instead of the directory, pass each of the project's compose files with -f FILE", err)
 	case errors.As(err, &none) && IsPath(name):
-		return adapter{}, usage("%w; give the folder of your project, or its file with -f FILE; "+
-			"%s init searches the subfolders, and shows an example", err, ownname.Command())
+		return adapter{}, usage("%w; pass your project's directory, or its compose file with -f FILE; "+
+			"%s init searches subdirectories and shows an example", err, ownname.Command())
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
-		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a folder with one", name, err)
+		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a directory with one", name, err)
 	case errors.Is(err, fs.ErrNotExist) && isLocal(name):
 		return findAdapter(AsPath(name))
 	case errors.Is(err, fs.ErrNotExist):
-		return adapter{}, usage("--system %q is not known; %s", name, suggest.Hint(name, SystemNames(),
-			"use "+strings.Join(SystemNames(), ", ")+", or a folder with a compose file, such as --system ."))
+		return adapter{}, usage("unknown --system %q; %s", name, suggest.Hint(name, SystemNames(),
+			"use "+strings.Join(SystemNames(), ", ")+", or a directory with a compose file, such as --system ."))
 	case err != nil && !errors.Is(err, folder.ErrNoSection):
 		return adapter{}, usage("--system %s: %w", name, err)
 	}
@@ -225,13 +225,13 @@ func (a adapter) compile(ctx context.Context, dir string) (string, error) {
 
 	root, err := mutants.ModuleRoot(".") // Go does not fetch the modules inside of ours
 	if err != nil {
-		return "", fmt.Errorf("cannot compile %s: %w, or give --binary", a.program, err)
+		return "", fmt.Errorf("cannot compile %s: %w, or pass --binary", a.program, err)
 	}
 	return buildOnce(dir, a.program, func(path string) error { return mutants.GoBuild(ctx, filepath.Join(root, a.module), path, a.pkg) })
 }
 
 func compileRaftd(ctx context.Context, path string) error {
-	defer sayIfSlow(ctx, "compiling raftd; later runs compile only what has changed").Stop()
+	defer sayIfSlow(ctx, "compiling raftd; later runs only recompile what changed").Stop()
 
 	from, err := origin.OfRaftd(ctx, ".")
 	if err != nil {
@@ -277,10 +277,10 @@ func (p *Plan) readToken() error {
 		return nil
 	}
 	if p.System != raftd.name {
-		return usage("--token-file is only for raftd; with --compose, --project or --selector, also give --system raftd")
+		return usage("--token-file is only for raftd; with --compose, --project or --selector, also pass --system raftd")
 	}
 	if p.AsJob() {
-		return usage("--token-file is not possible with --in-cluster, "+
+		return usage("--token-file can't be used with --in-cluster, "+
 			"whose pod reads the token from the Secret %s, as raftd does", tokenSecret)
 	}
 	var err error

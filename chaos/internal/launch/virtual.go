@@ -42,20 +42,20 @@ func (virtualBackend) title() string { return "Go programs in virtual time" }
 
 func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as "+
-		"example.com/mydb@v1.2.3; for some services of a folder: api=./cmd/api,db*=./cmd/db (default: each runs from its image)")
-	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
+		"example.com/mydb@v1.2.3; per service: api=./cmd/api,db*=./cmd/db (default: each runs from its image)")
+	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build that the nodes start with and the upgrade fault replaces")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
 	s.Var(&list{to: &f.NodeArgs, separator: " "}, "node-args",
-		"further `arguments` of each node, separated by spaces, such as '--log-level debug'")
-	s.Var(&list{to: &f.NodeEnv, separator: " "}, "node-env", "further `variables` of each node, separated by spaces, such as LOG=debug")
+		"extra `arguments` for each node, separated by spaces, such as '--log-level debug'")
+	s.Var(&list{to: &f.NodeEnv, separator: " "}, "node-env", "extra environment `variables` for each node, separated by spaces, such as LOG=debug")
 	s.BoolVar(&f.Cover, "cover", false,
-		"write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
+		"write the nodes' code coverage to coverage.txt; raftlab hunt lists the code that no run reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid "+
 		"(default: the day after the images were built, or 2000-01-01)")
 	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false,
-		"let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
+		"make fsync a no-op, to see whether a run with power-cut catches the lost writes")
 	s.DurationVar(&f.StopAt, "stop-at", 0,
-		"end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
+		"stop the run at this virtual time after cluster startup, and dump every node's stacks to its log")
 }
 
 func (virtualBackend) accepts() []flagRule {
@@ -158,9 +158,9 @@ func (virtualBackend) resolve(p *Plan) (_ control.Able, err error) {
 	case p.StopAt < 0:
 		return nil, usage("--stop-at %v must not be negative", p.StopAt)
 	case p.planted != nil && p.Go != "":
-		return nil, usage("give only one of --mutant and --go, because raftlab compiles the planted bug from source")
+		return nil, usage("--mutant can't be used with --go, because raftlab compiles the planted bug from source")
 	case p.planted != nil && p.Cover:
-		return nil, usage("--cover is not possible with --mutant, because go build -cover would leave out the planted bug")
+		return nil, usage("--cover can't be used with --mutant, because go build -cover would leave out the planted bug")
 	case !oneProgram && f == nil:
 		return nil, usage("without a compose project, --backend virtual builds the nodes from Go source: name their main package with --go")
 	case !oneProgram && (p.Cover || p.OldGo != ""):
@@ -200,7 +200,7 @@ func (b virtualBackend) fits(p *Plan) error {
 		return err
 	}
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {
-		return usage("the fault upgrade needs an old build: give --go-old PACKAGE")
+		return usage("the upgrade fault needs an old build: pass --go-old PACKAGE")
 	}
 
 	if p.adapter.folder == nil {
@@ -302,7 +302,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 		if b.OldBinary, s.tested["sha256_old"], err = p.buildGo(ctx, s, "old", overlay.Program{Package: p.OldGo}, nil); err != nil {
 			return err
 		} else if s.tested["sha256_old"] == s.tested["sha256"] {
-			return usage("--go-old %s is the same program as %s, but an upgrade needs two different builds", p.OldGo, s.tested["go"])
+			return usage("--go-old %s is the same binary as %s, but an upgrade needs two different builds", p.OldGo, s.tested["go"])
 		}
 	}
 
@@ -409,7 +409,7 @@ func (p *Plan) located(ctx context.Context, program overlay.Program) (_ overlay.
 	}
 	if program.Package == "" {
 		if root, err = p.sourceRoot(ctx); err != nil {
-			return program, "", fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
+			return program, "", fmt.Errorf("cannot compile %s: %w, or pass --go", p.adapter.program, err)
 		}
 		program.Dir = filepath.Join(root, p.adapter.module)
 		program.Package = p.adapter.pkg

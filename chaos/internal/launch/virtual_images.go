@@ -34,7 +34,7 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 	if len(p.imaged) == 0 {
 		return nil, nil
 	}
-	defer sayIfSlow(ctx, "Docker builds and unpacks the images for virtual time; the first time can take minutes").Stop()
+	defer sayIfSlow(ctx, "building and unpacking the images for virtual time; the first time can take minutes").Stop()
 
 	path, err := buildOnce(temp, "images.json", func(to string) error { return p.writeImages(ctx, to) })
 	if err != nil {

@@ -85,9 +85,9 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 	for _, c := range []struct{ lab, service, want string }{
 		{"port: 80", "network_mode: host", "does not have network_mode"},
 		{"port: 80, go: {db3: .}", "", `--go: service "db3" is not`},
-		{"port: 80, go: 'db1=.,db2'", "", `"db2" is no package for some services`},
+		{"port: 80, go: 'db1=.,db2'", "", `"db2" is not a per-service package`},
 		{"port: 80, cover: true", "", "need one Go package for all nodes"},
-		{inGo, "", "name the one for clients with --port"},
+		{inGo, "", "select the client port with --port"},
 		{inGo + ", port: 80", "command: sh start", "no shell"},
 		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
 		{inGo + ", port: 80", "volumes: ['a:/data']", "a name of two letters"},
@@ -107,7 +107,7 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 func TestAFaultAtAServiceThatVirtualTimeLeavesOutIsRefused(t *testing.T) {
 	dir := goFolder(t, inGo+", port: 80, nodes: db*", "  db: {image: mydb, scale: 2}\n  web: {image: web}\n")
 	const refused = "no fault can hit the service web, because virtual time leaves out"
-	for fault, want := range map[string]string{"crash web": refused, "partition db-1 from=web": refused, "crash db-2": "no nodes: web\n"} {
+	for fault, want := range map[string]string{"crash web": refused, "partition db-1 from=web": refused, "crash db-2": "aren't nodes: web\n"} {
 		f := parsed(t, "default --backend virtual --system "+dir)
 		f.Scenario = ""
 		if err := f.Set.Set("faults", fault); err != nil {

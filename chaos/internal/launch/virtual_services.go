@@ -74,7 +74,7 @@ func packagesOf(text string) (all packages, err error) {
 	for _, pair := range composefile.Names(text) {
 		services, pkg, _ := strings.Cut(pair, "=")
 		if _, invalid := path.Match(services, ""); services == "" || pkg == "" || invalid != nil {
-			return nil, fmt.Errorf("--go: %q is no package for some services, such as api=./cmd/api", pair)
+			return nil, fmt.Errorf("--go: %q is not a per-service package, such as api=./cmd/api", pair)
 		}
 		all = append(all, namedPackage{services, pkg})
 	}

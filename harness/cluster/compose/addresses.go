@@ -12,7 +12,7 @@ import (
 )
 
 // movedLimit explains why a system that stores the IP addresses of its members may not recover.
-const movedLimit = "the engine gave a restarted node another IP address (ipv4_address keeps it)"
+const movedLimit = "Docker gave a restarted node a different IP address (ipv4_address pins it)"
 
 // Start starts a container that has ended. Outside the networks of a private copy, the engine gives it a free address, so nodes that
 // restart together can swap theirs. Limits then says so.

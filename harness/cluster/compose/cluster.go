@@ -145,7 +145,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	c.listener, _ = harness.Capability[containers.Listener](system)
 	tell := waitsFor(system)
 	defer tell(nil)
-	tell(fixed("docker compose reads the project"))
+	tell(fixed("reading the compose project"))
 	if o.Project == "" {
 		c.started = true
 		c.project = docker.ProjectName(c.runID)
@@ -244,7 +244,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 
 	if len(private.bases) > 0 {
-		tell(fixed("docker builds the images with which other images begin"))
+		tell(fixed("building the base images"))
 		if err := private.buildBases(ctx, o.Build); err != nil {
 			return err
 		}
@@ -256,7 +256,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 	}
 	if o.Build && config.builds() { // without the name of the copy, so that later runs find the images
-		tell(fixed("docker compose builds the images"))
+		tell(fixed("building the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {
 			return err
 		}
@@ -266,7 +266,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return err
 	}
 
-	tell(fixed("docker compose pulls the images and creates the containers"))
+	tell(fixed("pulling the images and creating the containers"))
 	up := []string{"--project-name", c.project, "up"}
 	if err := c.create(ctx, config); poolsExhausted(err) {
 		return errNoSubnet
@@ -289,20 +289,20 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 
 	if len(private.copies) > 0 {
-		tell(fixed("the lab copies the directories that the services can write to"))
+		tell(fixed("copying the writable bind mounts"))
 		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
 			return err
 		}
 	}
 	if o.Disks {
-		tell(fixed("the lab puts the volumes of the nodes on simulated disks"))
+		tell(fixed("moving the nodes' volumes to simulated disks"))
 		if err := docker.PutOnDisks(ctx, nodes); err != nil {
 			return err
 		}
 	}
 
 	if o.Application {
-		tell(fixed("the lab gives the containers their addresses"))
+		tell(fixed("assigning the container addresses"))
 		if err := c.settle(ctx, private.project); err != nil {
 			return err
 		}
@@ -312,14 +312,14 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 
 	if o.Application && c.listener != nil { // after settle, which creates the networks again
-		tell(fixed("the lab starts to watch the connections between the containers"))
+		tell(fixed("starting to monitor the connections between containers"))
 		if c.closeTap, err = docker.StartTap(ctx, nodes, c.listener); err != nil {
 			c.listener.Tapped(nil, err)
 		}
 	}
 
 	c.ran = true
-	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
+	tell(fixed("starting the containers and waiting for their depends_on conditions"))
 	up = append(up, "--detach")
 	if len(o.Spares) > 0 {
 		up = append(up, slices.DeleteFunc(config.names(), o.isSpare)...)
@@ -352,8 +352,8 @@ func Attach(ctx context.Context, project, agentImage string) (*Cluster, error) {
 func checkHealed(ctx context.Context, project string) error {
 	runs, err := docker.Runs(ctx)
 	if err == nil && slices.Contains(runs, ManualRun(project)) {
-		err = fmt.Errorf("compose: %w: faults by hand are still in force in the project %s; "+
-			"end them first: %s fault heal --project %s", control.ErrInUse, project, ownname.Command(), project)
+		err = fmt.Errorf("compose: %w: manually injected faults are still active in the project %s; "+
+			"heal them first: %s fault heal --project %s", control.ErrInUse, project, ownname.Command(), project)
 	}
 	return err
 }

@@ -79,7 +79,7 @@ func TestAClusterKeepsAnExternalVolumeThatItOnlyReads(t *testing.T) {
 func TestANodeThatReachesOutIsRefusedAndNotLeftOut(t *testing.T) {
 	t.Parallel()
 	_, err := clusterCopy(t, t.TempDir(), "services: {db1: {image: db}, db2: {image: db, network_mode: host}}")
-	if err == nil || !strings.Contains(err.Error(), "db2 uses the network of the host") {
+	if err == nil || !strings.Contains(err.Error(), "db2 uses the host network") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -21,7 +21,7 @@ var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because
 
 func errRuns(project string) error {
 	return fmt.Errorf("compose: %w: disk faults need nodes that the lab starts on simulated disks, "+
-		"but the project %s runs already; omit --project, and give its folder or its file, so that the lab starts a copy",
+		"but the project %s is already running; omit --project and pass its directory or compose file, so that the lab starts a copy",
 		harness.ErrUnsupported, project)
 }
 

@@ -19,7 +19,7 @@ import (
 // Exclusive says why two runs cannot test the project at the same time, or returns an empty string if they can.
 func Exclusive(ctx context.Context, o Options) (why string, err error) {
 	if o.Project != "" {
-		return fmt.Sprintf("the project %s runs already, so there is only one copy", o.Project), nil
+		return fmt.Sprintf("the project %s is already running, so there is only one copy", o.Project), nil
 	}
 
 	ctx, cancel := resolving(ctx)
@@ -45,10 +45,10 @@ func (p *privateCopy) exclusive() string {
 // rivalry says why the copy would use the containers of its project or of another copy, or returns an empty string.
 func (p *privateCopy) rivalry() string {
 	if reader := engineReader(p.project); reader != "" {
-		return reader + " has the socket of the engine, with which it finds all containers"
+		return reader + " mounts the Docker socket, through which it sees all containers"
 	}
 	if publisher, port := p.keptPort(); port != "" {
-		return fmt.Sprintf("%s publishes the fixed port %s, and the nodes have an address of this machine in their settings", publisher, port)
+		return fmt.Sprintf("%s publishes the fixed port %s, and the nodes' settings contain a host address", publisher, port)
 	}
 	return ""
 }

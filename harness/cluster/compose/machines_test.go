@@ -234,7 +234,7 @@ func TestOnlyAFileThatExistsGetsTheAdviceAboutSnap(t *testing.T) {
 		"validating $1: services must be a mapping":                    false,
 	} {
 		_, err := failing(t, said).run(context.Background(), "up")
-		if strings.Contains(err.Error(), "set TMPDIR") != advised {
+		if strings.Contains(err.Error(), "point TMPDIR") != advised {
 			t.Errorf("after %q, the error is: %v", said, err)
 		}
 	}

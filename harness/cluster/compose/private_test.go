@@ -121,7 +121,7 @@ func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
 		`use_api_socket: true`:                                  "socket",
 		`volumes_from: ["container:shop-data"]`:                 "volumes of",
 		`network_mode: shop_default`:                            "network_mode",
-		`network_mode: host`:                                    "network of the host",
+		`network_mode: host`:                                    "host network",
 		`network_mode: "container:vpn"`:                         "outside the project",
 		`network_mode: bridge`:                                  "",
 	} {

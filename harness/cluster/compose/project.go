@@ -121,7 +121,7 @@ var resolveTimeout = 2 * time.Minute
 
 func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, resolveTimeout,
-		fmt.Errorf("no answer within the limit of %v; if the machine is busy, try again later (%w)",
+		fmt.Errorf("no response within %v; if the machine is busy, try again later (%w)",
 			resolveTimeout, context.DeadlineExceeded))
 }
 
@@ -133,8 +133,8 @@ func (c command) config(ctx context.Context, options ...string) (string, error) 
 	text, err := c.run(ctx, append(options, "config")...)
 	if err != nil && ctx.Err() == nil {
 		if c.old != "" {
-			err = fmt.Errorf("%w; this is docker-compose %s, which does not know newer features such as `include`: "+
-				"install the plugin `docker compose`", err, c.old)
+			err = fmt.Errorf("%w; this is docker-compose %s, which doesn't support newer features such as `include`: "+
+				"install the `docker compose` plugin", err, c.old)
 		}
 		err = fmt.Errorf("%w: %w", control.ErrOption, err)
 	}

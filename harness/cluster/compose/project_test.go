@@ -71,7 +71,7 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 		}
 		got, err := Services(kvdtest.Deadline(t, time.Minute), o)
 		if name == "include" && command.old != "" {
-			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "does not know newer features such as `include`") {
+			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "doesn't support newer features such as `include`") {
 				t.Errorf("%s: got the error %v, want one that says that this version does not know include", name, err)
 			}
 			continue
@@ -103,7 +103,7 @@ func TestAComposeProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *test
 	testenv.Require(t, docker.Available(t.Context()))
 	node := "docker-compose.yml: version: '2.4'\nservices:\n  db1: {image: \"" + image + "\", command: [--listen, \"0.0.0.0:8000\", --data, /tmp], %s}\n"
 	host := write(t, fmt.Sprintf(node, "network_mode: host"))
-	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "db1 uses the network of the host") {
+	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "db1 uses the host network") {
 		t.Errorf("for a node in the network of the host, Start returned %v, want this reason", err)
 	}
 }
@@ -141,7 +141,7 @@ func TestACommandThatHangsIsNotMissingAndTheErrorNamesTheLimit(t *testing.T) {
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	defer func(limit time.Duration) { resolveTimeout = limit }(resolveTimeout)
 	resolveTimeout = 20 * time.Millisecond
-	if _, err := Config(t.Context(), Options{File: dir}); err == nil || errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "limit of 20ms") {
+	if _, err := Config(t.Context(), Options{File: dir}); err == nil || errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "within 20ms") {
 		t.Errorf("Config returned %v, want an error that names the limit", err)
 	}
 }

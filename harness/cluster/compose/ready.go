@@ -85,7 +85,7 @@ func (c *Cluster) awaitPorts(ctx context.Context, system harness.System, o Optio
 	}
 
 	if ended, isEnded := errors.AsType[cluster.EndedError](err); isEnded && !c.started {
-		return fmt.Errorf("%s does not run; start all nodes first, for example with docker compose up -d: %w", ended.Node, err)
+		return fmt.Errorf("%s is not running; start all nodes first, for example with docker compose up -d: %w", ended.Node, err)
 	}
 	return err
 }

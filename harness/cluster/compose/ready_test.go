@@ -63,7 +63,7 @@ func TestStartWaitsForTheHealthCheckOfANodeAndSaysSo(t *testing.T) {
 	o.ReadyTimeout = time.Hour
 	ctx, cancel := context.WithCancelCause(kvdtest.Deadline(t, 3*time.Minute))
 	defer cancel(nil)
-	c, err := Start(ctx, asking{kvdtest.New(image, ""), ctx, cancel, "db: its health check ended with code 2: flag provided but not defined: -sick"}, o)
+	c, err := Start(ctx, asking{kvdtest.New(image, ""), ctx, cancel, "db: its health check exited with code 2: flag provided but not defined: -sick"}, o)
 	if err == nil {
 		c.Close(ctx)
 	}

@@ -30,7 +30,7 @@ func fixedSubnets(p *types.Project) (subnets []netip.Prefix) {
 	return subnets
 }
 
-var errNoSubnet = errors.New("compose: the engine has no free subnet for another network; run fewer copies at once (--parallel), " +
+var errNoSubnet = errors.New("compose: Docker has no free subnet for another network; run fewer copies at once (--parallel), " +
 	"remove unused networks, or enlarge default-address-pools in its daemon.json")
 
 // poolsExhausted reports whether the engine has given away all subnets of its pools, which are about 30 by default. The texts are those of
@@ -46,7 +46,7 @@ func subnetTaken(err error) bool {
 }
 
 func subnetInUse(failed error) error {
-	return fmt.Errorf("%w: another network has a subnet of the project; `docker compose down` frees those of your project, and "+
+	return fmt.Errorf("%w: another network already uses one of the project's subnets; `docker compose down` frees your project's subnets and "+
 		"keeps its named volumes: %w", control.ErrOption, failed)
 }
 

@@ -212,7 +212,7 @@ func (in *inside) Displace(ctx context.Context, name string) error {
 func (c *Containers) move(ctx context.Context, found container.InspectResponse, net string, settings *network.EndpointSettings) error {
 	old := settings.IPAMConfig
 	if old == nil {
-		return fmt.Errorf("the engine chooses its address in the network %s", net)
+		return fmt.Errorf("the daemon chooses its address in the network %s", net)
 	}
 	free, err := c.engine.freeIn(ctx, net, found.Config.Labels[composeProject])
 	if err != nil {

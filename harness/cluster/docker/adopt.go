@@ -211,7 +211,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	return nil
 }
 
-var errNoPort = errors.New("it neither publishes nor exposes a port; select the port for clients with --port")
+var errNoPort = errors.New("it neither publishes nor exposes a port; select the client port with --port")
 
 func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isNode bool) error {
 	inspected, err := c.engine.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
@@ -314,7 +314,7 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 	if selected != 0 {
 		slices.Sort(published)
 		if len(published) > 0 && !slices.Contains(append(exposed, published...), selected) {
-			return 0, fmt.Errorf("--port %d is none of its ports %v; if this port is correct, add it to `expose` in the compose file",
+			return 0, fmt.Errorf("--port %d is not one of its ports %v; if this port is correct, add it to `expose` in the compose file",
 				selected, published)
 		}
 		return selected, nil // the ports that an image exposes do not show which port the program uses
@@ -327,7 +327,7 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 		case 1:
 			return ports[0], nil
 		default:
-			return 0, fmt.Errorf("it has several ports, %v; select the port for clients with --port", ports)
+			return 0, fmt.Errorf("it has several ports, %v; select the client port with --port", ports)
 		}
 	}
 	return 0, errNoPort
@@ -342,13 +342,13 @@ func (e *engine) checkPublished(found container.InspectResponse, selected int) e
 		host := e.publishedHost()
 		isRemote := host != "localhost" && !net.ParseIP(host).IsLoopback()
 		if isRemote && len(bindings) == 1 && bindings[0].HostIP.IsLoopback() {
-			return fmt.Errorf("port %d is published only on the loopback of %s, the machine of the engine; remove %v from `ports`",
+			return fmt.Errorf("port %d is published only on the loopback interface of %s, the Docker host; remove %v from `ports`",
 				selected, host, bindings[0].HostIP)
 		}
 		return nil
 	}
-	return fmt.Errorf("port %d %w, and this machine cannot reach the addresses of containers, "+
-		"as with Docker Desktop, rootless Docker or a remote engine; "+
+	return fmt.Errorf("port %d %w, and this machine can't reach container addresses, "+
+		"as with Docker Desktop, rootless Docker or a remote daemon; "+
 		"add `ports: [\"%[1]d\"]` to each node in the compose file", selected, errUnpublished)
 }
 

@@ -33,7 +33,7 @@ func (c *Containers) checkAgent(ctx context.Context) error {
 	}
 	if said != c.agentCheck.wanted {
 		first, _, _ := strings.Cut(said, "\n")
-		return fmt.Errorf("the agent in the image %s does not fit this raftlab: `agent version` says %q, not %q; run `make image`",
+		return fmt.Errorf("the agent in the image %s doesn't match this raftlab: `agent version` says %q, not %q; run `make image`",
 			c.agentImage, first, c.agentCheck.wanted)
 	}
 

@@ -32,7 +32,7 @@ func CheckDisks(ctx context.Context, o Options) error {
 		return hc, err
 	}, "disk-check", checkDirectory)
 	if err != nil {
-		return fmt.Errorf("docker: the lab cannot inject disk faults into containers of this engine: %w", err)
+		return fmt.Errorf("docker: the lab cannot inject disk faults with this Docker daemon: %w", err)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func check(ctx context.Context, o Options, configure func(*Cluster) (*container.
 func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args []string) error {
 	id, err := c.startAgent(ctx, c.objectName("check"), c.labels("agent", ""), args, hc)
 	if err != nil && !errdefs.IsUnavailable(err) && strings.Contains(err.Error(), c.options.FuseDevice) {
-		return fmt.Errorf("%w: the engine has no %s (run modprobe fuse on its machine): %w",
+		return fmt.Errorf("%w: the Docker host has no %s (run modprobe fuse there): %w",
 			harness.ErrUnsupported, c.options.FuseDevice, err)
 	}
 	if err == nil {
@@ -94,5 +94,5 @@ func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args [
 	case diskfault.ExitUnsupported:
 		return fmt.Errorf("%w: %s", harness.ErrUnsupported, text)
 	}
-	return fmt.Errorf("the agent in the image %s ended with exit code %d: %s", c.agentImage, probe.Exit, text)
+	return fmt.Errorf("the agent in the image %s exited with code %d: %s", c.agentImage, probe.Exit, text)
 }

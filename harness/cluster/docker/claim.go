@@ -24,7 +24,7 @@ func ClaimNames(ctx context.Context, a Adoption, names []string) error {
 
 		for _, name := range names {
 			if err := c.claimName(ctx, name); err != nil {
-				return nil, fmt.Errorf("docker: the engine may still create the container %s; "+
+				return nil, fmt.Errorf("docker: the daemon may still create the container %s; "+
 					"`%s clean --run %s` then removes it: %w", name, ownname.Command(), a.RunID, late(err))
 			}
 		}

@@ -23,7 +23,7 @@ func canChangeClocks(ctx context.Context) error {
 		found, err := e.api.Info(ctx, client.InfoOptions{})
 		// Podman reports amd64.
 		if err == nil && (found.Info.OSType != "linux" || !slices.Contains([]string{"x86_64", "amd64"}, found.Info.Architecture)) {
-			err = fmt.Errorf("%w: the lab can change the clocks of containers only on amd64 processors, and the engine runs on %s",
+			err = fmt.Errorf("%w: the lab can only change container clocks on amd64, and the Docker daemon runs on %s",
 				harness.ErrUnsupported, found.Info.Architecture)
 		}
 		return nil, err

@@ -381,7 +381,7 @@ func (c *Cluster) RunningBuild(ctx context.Context, node string) (control.Build,
 	case err != nil:
 		return "", "", fmt.Errorf("docker: inspect the container of %s: %w", node, err)
 	case !inspected.Container.State.Running:
-		return "", "", fmt.Errorf("docker: %s does not run", node)
+		return "", "", fmt.Errorf("docker: %s is not running", node)
 	}
 	return c.Builds[inspected.Container.Image], inspected.Container.Image, nil
 }

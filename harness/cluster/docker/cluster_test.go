@@ -153,7 +153,7 @@ func TestAnAgentOfAnotherVersionIsRefused(t *testing.T) {
 		c.agentCheck.wanted = "0"
 		return &container.HostConfig{}, nil
 	}, "check")
-	if err == nil || !strings.Contains(err.Error(), "does not fit this raftlab") {
+	if err == nil || !strings.Contains(err.Error(), "doesn't match this raftlab") {
 		t.Fatalf("check returned %v, want the refusal of the agent", err)
 	}
 }
@@ -202,7 +202,7 @@ func TestADockerEngineThatDoesNotAnswerIsAnEnvironmentError(t *testing.T) {
 func TestTheErrorNamesAnUnsupportedDockerAPIVersion(t *testing.T) {
 	needDocker(t)
 	t.Setenv("DOCKER_API_VERSION", "1.99")
-	if err := Available(t.Context()); err == nil || !strings.Contains(err.Error(), "unset the variable DOCKER_API_VERSION (now 1.99)") {
+	if err := Available(t.Context()); err == nil || !strings.Contains(err.Error(), "unset DOCKER_API_VERSION (now 1.99)") {
 		t.Fatalf("with an unsupported API version, Available returned %v, want an error that says to unset DOCKER_API_VERSION", err)
 	}
 }

@@ -172,7 +172,7 @@ func (c *Containers) EndpointOf(ctx context.Context, name string, port int) (str
 func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, error) {
 	name := n.name
 	if time.Since(n.down) < downFor {
-		return "", fmt.Errorf("docker: %s does not run", name)
+		return "", fmt.Errorf("docker: %s is not running", name)
 	}
 
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
@@ -181,7 +181,7 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 	}
 	if !inspected.Container.State.Running || inspected.Container.NetworkSettings == nil {
 		n.down = time.Now()
-		return "", fmt.Errorf("docker: %s does not run", name)
+		return "", fmt.Errorf("docker: %s is not running", name)
 	}
 
 	if addresses := addressesOf(inspected.Container); c.self.network != "" && len(addresses) > 0 {
@@ -202,7 +202,7 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 	if addresses := c.Addresses(name); c.addressable && len(addresses) > 0 {
 		return netip.AddrPortFrom(addresses[0], uint16(wanted)).String(), nil
 	}
-	return "", fmt.Errorf("docker: %s runs, but port %d is not published", name, wanted)
+	return "", fmt.Errorf("docker: %s is running, but port %d is not published", name, wanted)
 }
 
 // ended returns the node with the given name, or an error if the process of this node still runs.
@@ -288,7 +288,7 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 		return err
 	}
 	if n.unlogged {
-		_, err = fmt.Fprintln(w, "raftlab: the engine keeps no log of this service, because its logging driver is none")
+		_, err = fmt.Fprintln(w, "raftlab: Docker keeps no log for this service, because its logging driver is none")
 		return err
 	}
 
@@ -310,7 +310,7 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 func (c *Containers) BeginLogs(ctx context.Context) error {
 	machine, err := c.engine.api.Info(ctx, client.InfoOptions{}) // the engine stamps each line, and its clock may differ from ours
 	if err != nil {
-		return fmt.Errorf("docker: read the clock of the engine: %w", late(err))
+		return fmt.Errorf("docker: read the daemon's clock: %w", late(err))
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -387,7 +387,7 @@ func (e *engine) ended(ctx context.Context, what, id string) error {
 	case <-wait.Result:
 		return nil
 	case err := <-wait.Error:
-		return fmt.Errorf("docker: %s has not ended: %w", what, late(err))
+		return fmt.Errorf("docker: %s has not exited: %w", what, late(err))
 	}
 }
 

@@ -86,7 +86,7 @@ func (d disks) grant(hc *container.HostConfig, device string) {
 func (e *engine) securityFor(ctx context.Context) ([]string, error) {
 	found, err := e.api.Info(ctx, client.InfoOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("docker: read the settings of the engine: %w", err)
+		return nil, fmt.Errorf("docker: read the daemon's settings: %w", err)
 	}
 	var lifted []string
 	for _, option := range found.Info.SecurityOptions {

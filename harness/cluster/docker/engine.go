@@ -30,7 +30,7 @@ import (
 )
 
 // ErrUnavailable means that no Docker engine answered, or that its API is too old.
-var ErrUnavailable = errors.New("no Docker engine answered")
+var ErrUnavailable = errors.New("no Docker daemon responded")
 
 // pingTimeout limits the wait for an engine that accepts a connection and does not answer.
 const pingTimeout = 5 * time.Second
@@ -72,7 +72,7 @@ func Describe(ctx context.Context) (Description, error) {
 		version, err1 := e.api.ServerVersion(ctx, client.ServerVersionOptions{})
 		machine, err2 := e.api.Info(ctx, client.InfoOptions{})
 		if err := errors.Join(err1, err2); err != nil {
-			return Description{}, fmt.Errorf("docker: describe the engine: %w", err)
+			return Description{}, fmt.Errorf("docker: describe the daemon: %w", err)
 		}
 		return Description{version.Version, version.APIVersion, machine.Info.CgroupVersion, machine.Info.CgroupDriver,
 			machine.Info.DockerRootDir, version.Arch, machine.Info.KernelVersion}, nil
@@ -259,7 +259,7 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 		// A ping succeeds even if the engine does not support the version in DOCKER_API_VERSION. ServerVersion then returns an
 		// error.
 		if _, err = api.ServerVersion(ctx, client.ServerVersionOptions{}); err != nil {
-			err = fmt.Errorf("%s: unset the variable DOCKER_API_VERSION (now %s)", reason(err), version)
+			err = fmt.Errorf("%s: unset DOCKER_API_VERSION (now %s)", reason(err), version)
 		}
 	}
 	if err != nil {
@@ -296,5 +296,5 @@ const sshScheme = "ssh://"
 func (e *engine) overSSH() bool { return strings.HasPrefix(e.host, sshScheme) }
 
 // Clients would need the published ports of the other machine, to which ssh gives no way.
-var errSSH = fmt.Errorf("docker: the lab cannot create nodes through ssh; run the lab on the machine of the engine, "+
+var errSSH = fmt.Errorf("docker: the lab cannot create nodes through ssh; run the lab on the Docker host, "+
 	"or test a compose project: %w", harness.ErrUnsupported)

@@ -73,7 +73,7 @@ func (c *Containers) watchExits(ctx context.Context) {
 		err := c.followDeaths(ctx, w)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.broken = fmt.Errorf("docker: follow the events of the engine: %w", err)
+		w.broken = fmt.Errorf("docker: follow the daemon's events: %w", err)
 	}()
 }
 

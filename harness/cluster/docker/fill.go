@@ -95,7 +95,7 @@ func (c *Containers) createReader(ctx context.Context, wanted containers.Copy) (
 	}
 	id, err := c.createWith(ctx, mounts...)
 	if errdefs.IsInvalidArgument(err) && c.engine.distant(ctx) {
-		err = fmt.Errorf("the engine runs on another machine, which needs the project at the same path: %w", err)
+		err = fmt.Errorf("the Docker daemon runs on another machine, which needs the project at the same path: %w", err)
 	}
 	return id, err
 }

@@ -38,7 +38,7 @@ func (c *Containers) Health(ctx context.Context, name string) (Health, error) {
 	h := Health{Unhealthy: state.Health.Status == container.Unhealthy, Why: "its health check has not run yet (see its `interval`)"}
 	if log := state.Health.Log; len(log) > 0 && log[len(log)-1].ExitCode != 0 { // the log also has results from before a restart
 		last := log[len(log)-1]
-		h.Why = strings.TrimSuffix(fmt.Sprintf("its health check ended with code %d: %.200s",
+		h.Why = strings.TrimSuffix(fmt.Sprintf("its health check exited with code %d: %.200s",
 			last.ExitCode, strings.Join(strings.Fields(mask.Plain(last.Output)), " ")), ": ")
 	}
 	return h, nil

@@ -28,7 +28,7 @@ func (e ImageMissing) Error() string {
 	} else if isUnpublished(e.Image) {
 		todo = "build it, because it is not published"
 	}
-	return fmt.Sprintf("image %s is not on this Docker engine: %s", e.Image, todo)
+	return fmt.Sprintf("image %s was not found on the Docker daemon: %s", e.Image, todo)
 }
 
 // Image contains the settings that the lab needs to run the program of an image.

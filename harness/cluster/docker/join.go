@@ -88,7 +88,7 @@ func (c *Containers) joinNetwork(ctx context.Context, name string, wanted *netwo
 	}
 	if err != nil {
 		return fmt.Errorf("docker: the lab runs in a container that cannot join the network of the nodes; "+
-			"give it a bridge network, or that of the host: %w", err)
+			"give it a bridge network, or the host network: %w", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // would affect the whole host.
 func checkNetwork(found container.InspectResponse) error {
 	if found.HostConfig.NetworkMode.IsHost() {
-		return fmt.Errorf("%w: it uses the network of the host, so the lab cannot cut its links; "+
+		return fmt.Errorf("%w: it uses the host network, so the lab can't partition it; "+
 			"remove `network_mode: host` from the compose file, or override it in another file (--compose a.yml,b.yml)",
 			control.ErrOption)
 	}

@@ -35,7 +35,7 @@ func (c *Containers) AddRaftd(ctx context.Context) (harness.Node, error) {
 	own := len(c.OwnNodes())
 	if c.borrowed && own+1 >= len(nodes)-own {
 		return harness.Node{}, fmt.Errorf("docker: the lab adds fewer members than the project has nodes (%d), "+
-			"so that these keep a quorum without it", len(nodes)-own)
+			"so that your nodes keep a quorum on their own", len(nodes)-own)
 	}
 
 	model, err := c.node(nodes[0].Name)
@@ -93,7 +93,7 @@ func (c *Containers) WipeRaftd(ctx context.Context, name string) error {
 	nodes := c.Nodes()
 	i := slices.IndexFunc(nodes, func(other harness.Node) bool { return other.Name == name })
 	if c.borrowed || i < 0 {
-		return fmt.Errorf("docker: cannot wipe %s: it is no node of a private copy", name)
+		return fmt.Errorf("docker: cannot wipe %s: it is not part of a private copy", name)
 	}
 
 	place, _ := c.Joining(nodes[i])

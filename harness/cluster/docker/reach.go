@@ -63,7 +63,7 @@ func (e *engine) distant(ctx context.Context) bool {
 	return device != "" && missing != nil && e.addressable(ctx)
 }
 
-var errOutOfReach = errors.New("the lab cannot reach the containers of this engine")
+var errOutOfReach = errors.New("the lab can't reach this Docker daemon's containers")
 
 const (
 	greetPort     = 8000
@@ -119,7 +119,7 @@ func (c *Containers) awaitGreeting(ctx context.Context, greeter *node, text stri
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("docker: %w (%s): %v; run the lab on the machine of the engine, or in a container of this engine, "+
+			return fmt.Errorf("docker: %w (%s): %v; run the lab on the Docker host or in one of its containers, "+
 				"or let its published ports through the firewall", errOutOfReach, c.engine.host, err)
 		}
 	}

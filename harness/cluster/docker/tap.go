@@ -54,11 +54,11 @@ func (c *Containers) startTap(ctx context.Context, project string, l containers.
 	id, err := c.startAgent(ctx, c.objectName("tap"), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{NetworkMode: "host",
 		UsernsMode: "host", CapDrop: []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
 	if err != nil {
-		return nil, fmt.Errorf("the engine has not started an agent in the network of its host: %w", err)
+		return nil, fmt.Errorf("Docker failed to start an agent on the host network: %w", err)
 	}
 	_, attached, err := c.engine.openStream(ctx, "0:0", id, slices.Concat([]string{c.agentPath, "tap"}, bridges))
 	if err != nil {
-		return nil, fmt.Errorf("the engine has not started the command tap of the agent: %w", err)
+		return nil, fmt.Errorf("Docker failed to start the agent's tap command: %w", err)
 	}
 	return tapwire.Start(ctx, attached, l)
 }
@@ -68,7 +68,7 @@ func (c *Containers) startTap(ctx context.Context, project string, l containers.
 func (e *engine) bridges(ctx context.Context, project string) (names []string, err error) {
 	list, err := e.api.NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("label", composeProject+"="+project)})
 	if err != nil {
-		return nil, fmt.Errorf("the engine has not listed the networks: %w", err)
+		return nil, fmt.Errorf("Docker failed to list the networks: %w", err)
 	}
 
 	for _, n := range list.Items {

@@ -38,9 +38,9 @@ func (u *unavailable) add(at endpoint, err error) {
 func (u *unavailable) Error() string {
 	advice := "start Docker"
 	if u.denied {
-		advice = "join the group of the socket, usually docker, and log in again"
+		advice = "add yourself to the socket's group (usually docker) and log in again"
 	} else if u.remote {
-		advice = "check that `docker version` reaches this engine"
+		advice = "check that `docker version` can reach this daemon"
 	}
 	if runtime.GOOS == "linux" {
 		advice += ", or run the nodes as local processes"

@@ -213,7 +213,7 @@ func (in *interpreter) checkEnd() error {
 		return nil
 	}
 	slices.Sort(items)
-	return in.store.wrong(string(confirmed), "the replies to a change of the members or the leader are not declared · if a reply means that the change is "+
+	return in.store.wrong(string(confirmed), "the replies to membership changes or leadership transfers are not declared · if a reply means that the change is "+
 		"committed, the lab checks that it is never lost: %s · if it means only that the change has begun, or if it is a refusal, write %s",
 		in.store.lineWith(confirmed, items...), in.store.lineWith(unknown, items...))
 }

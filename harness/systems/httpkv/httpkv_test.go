@@ -236,11 +236,11 @@ func TestArgumentsContainTheValuesOfTheirPlaceholders(t *testing.T) {
 func TestAWrongPlaceholderIsAnErrorBeforeAnyNodeStarts(t *testing.T) {
 	testenv.Linux(t)
 	for want, s := range map[string]*httpkv.System{
-		`"--peers={peer}" has the placeholder {peer}, which does not exist; did you mean {peers}?`: {Args: []string{"--data={data}", "--peers={peer}"}},
-		`the placeholder {url}`:         {Peer: "{url}"},
+		`"--peers={peer}" contains the unknown placeholder {peer}; did you mean {peers}?`: {Args: []string{"--data={data}", "--peers={peer}"}},
+		`unknown placeholder {url}`:     {Peer: "{url}"},
 		`did you mean {key}?`:           {KeyPath: "/kv/{keys}"},
 		`KeyPath "/kv" has no {key}`:    {KeyPath: "/kv"},
-		`"DIR={dir}" has the`:           {Env: []string{"DIR={dir}"}},
+		`"DIR={dir}" contains the`:           {Env: []string{"DIR={dir}"}},
 		`no argument contains {listen}`: {Args: []string{"--listen=127.0.0.1:0", "--data={data}"}},
 		``:                              {Args: []string{`--json={"a":{"b":1}}`, "{}", "{name}{port}"}, KeyPath: "/v1/{key}"},
 	} {

@@ -57,7 +57,7 @@ var itemForm = regexp.MustCompile(`(?s)^(?:(get|put|delete|cas|add|remove|member
 func parseItem(m meaning, written string) (item, error) {
 	parts := itemForm.FindStringSubmatch(written)
 	if parts == nil {
-		return item{}, fmt.Errorf(`%q must be a status code, with an optional operation before it and text after it, such as 404 or "put 503 no leader"`, written)
+		return item{}, fmt.Errorf(`%q must be a status code, with an optional operation before it and body text after it, such as 404 or "put 503 no leader"`, written)
 	}
 
 	it := item{meaning: m, written: written, operation: parts[1]}

@@ -72,7 +72,7 @@ func (t *trial) observe(ctx context.Context, overwrites bool) (seen []observatio
 		if t.mayLackLeader(write) || t.mayLackLeader(t.last) {
 			return nil, notServed(write)
 		}
-		return nil, t.store.wrong(string(write.op.Kind), format+", so this request is wrong, or the store has a bug · %s · %s", write, t.last)
+		return nil, t.store.wrong(string(write.op.Kind), format+", so either this request is wrong or the store has a bug · %s · %s", write, t.last)
 	}
 
 	seen = append(seen, observation{exchange: t.get(ctx, node, key), means: missing, situation: "a get of a key that does not exist"})
@@ -154,7 +154,7 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 		return nil
 	}
 	if isDeclared && (it.meaning != confirmed || operation != "get") {
-		return t.store.wrong(string(it.meaning), "%s matches the reply to %s, which belongs in %s; narrow it with a text or an operation · %s",
+		return t.store.wrong(string(it.meaning), "%s matches the reply to %s, which belongs in %s; narrow it with body text or an operation · %s",
 			it.written, o.situation, o.means, o.exchange)
 	}
 
@@ -181,8 +181,8 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 	case pattern != "" && isTelling && isFinal:
 		t.learn(m, prefix+pattern, o.exchange, !o.isOptional)
 	case !o.isOptional:
-		return t.store.wrong(string(m), "the lab cannot tell which replies mean the same as these two to %s: %s · %s · "+
-			"write their status code, followed by a text that no refusal has, unless the status tells it all: %s",
+		return t.store.wrong(string(m), "the lab can't derive a pattern from these two replies to %s: %s · %s · "+
+			"declare their status code and, unless that is enough, some body text that no refusal contains: %s",
 			o.situation, o.reply, again.reply, t.store.lineWith(m, fmt.Sprint(o.reply.status)))
 	}
 	return nil
@@ -192,7 +192,7 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 func (t *trial) learn(m meaning, written string, from exchange, isRequired bool) {
 	it, err := parseItem(m, written)
 	if err != nil || !it.matches(*from.reply) { // the body is no text
-		t.doubts.raise(t.store.wrong(string(m), "add this reply, which the lab cannot turn into an item · %s", from))
+		t.doubts.raise(t.store.wrong(string(m), "the lab can't derive a pattern from this reply, so declare it by hand · %s", from))
 		return
 	}
 

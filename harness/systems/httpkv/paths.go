@@ -45,7 +45,7 @@ func parsePath(path string) (*jsonpath.Path, error) {
 
 	parsed, err := jsonpath.Parse(query)
 	if err != nil {
-		return nil, fmt.Errorf("%q is no path such as data.value, items[0] or ['last-index']: in %s: %w", path, query, err)
+		return nil, fmt.Errorf("%q is not a path such as data.value, items[0] or ['last-index']: in %s: %w", path, query, err)
 	}
 	return parsed, nil
 }

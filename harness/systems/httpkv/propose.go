@@ -74,7 +74,7 @@ func (e *Incomplete) Error() string {
 	for _, line := range e.Lines {
 		lines = append(lines, line.String())
 	}
-	return e.store.wrong(e.Lines[0].Field, "the description does not say what these replies mean: %s · run %s init, or write this below http: %s",
+	return e.store.wrong(e.Lines[0].Field, "the description does not say what these replies mean: %s · run %s init, or add this under http: %s",
 		strings.Join(e.evidence, " · "), ownname.Command(), strings.Join(lines, " · ")).Error()
 }
 

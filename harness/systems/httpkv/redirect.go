@@ -67,7 +67,7 @@ func (s *System) locate(ctx context.Context, location *url.URL) (string, error) 
 			return address, nil
 		}
 	}
-	return "", fmt.Errorf("the lab does not follow the redirect to %s, which is no node of the cluster", location.Host)
+	return "", fmt.Errorf("not following the redirect to %s, which is not a cluster node", location.Host)
 }
 
 // nodeAt returns the node to which a URL leads, or an empty string.

@@ -132,7 +132,7 @@ func (in *interpreter) twoMeanings(wide, narrow item, evidence string) error {
 		wide, narrow = narrow, wide
 	}
 
-	advice := "add a text of the body or an operation that tells the replies apart"
+	advice := "add body text or an operation to tell the replies apart"
 	if narrow.text != wide.text {
 		line := in.store.lineWith(wide.meaning)
 		line.Values = append(sets.Except(line.Values, []string{wide.written}), wide.written+" !"+narrow.text)

@@ -63,7 +63,7 @@ func checkRequest(line, example string, required, optional []string) error {
 	}
 	for _, name := range required {
 		if !strings.Contains(line, name) && !strings.Contains(line, inBase64(name)) {
-			return fmt.Errorf("%q lacks %s; write a request such as %q", line, name, example)
+			return fmt.Errorf("%q is missing %s; write a request such as %q", line, name, example)
 		}
 	}
 

@@ -332,7 +332,7 @@ func TestTheTrialRefusesStatusPortsThatLeaveOutANode(t *testing.T) {
 	store.StatusPorts = map[string]int{"n1": 9000}
 
 	_, err := store.Try(t.Context(), publishing{nodes, listen(t, serve)})
-	if !strings.Contains(fmt.Sprint(err), "it has no port for n2") {
+	if !strings.Contains(fmt.Sprint(err), "no port is given for n2") {
 		t.Errorf("got the error %v", err)
 	}
 }
@@ -399,13 +399,13 @@ func TestTryShowsTheFirstRequestThatDoesNotFitWithItsReply(t *testing.T) {
 		"put: no node confirms a put · request to n1: PUT /set/raftlab-": func(s *httpkv.System) {
 			s.Requests[linearizability.Put] = "PUT /set/{key} {value}"
 		},
-		"get: no node returns the value of its put":    func(s *httpkv.System) { s.Requests[linearizability.Get] = "GET /get/{key}" },
-		"below http: missing: [410, 404]":              func(s *httpkv.System) { s.Replies.Missing = []string{"410"} },
-		"below http: value: value":                     func(s *httpkv.System) { s.Paths.Value = "" },
-		"below http: mismatch: [412, '409 =']":         func(s *httpkv.System) { s.Replies.Mismatch = []string{"412"} },
+		"get: no node returns the value that was just": func(s *httpkv.System) { s.Requests[linearizability.Get] = "GET /get/{key}" },
+		"under http: missing: [410, 404]":              func(s *httpkv.System) { s.Replies.Missing = []string{"410"} },
+		"under http: value: value":                     func(s *httpkv.System) { s.Paths.Value = "" },
+		"under http: mismatch: [412, '409 =']":         func(s *httpkv.System) { s.Replies.Mismatch = []string{"412"} },
 		"cas: it changes a key that has another value": func(s *httpkv.System) { s.Requests[linearizability.CAS] = "PUT /kv/{key}?old={expect} {value}" },
 		"delete: a get still returns the value":        func(s *httpkv.System) { s.Requests[linearizability.Delete] = "DELETE /{key}" },
-		"term: no status has a fitting value":          func(s *httpkv.System) { s.Paths.Term = "state" },
+		"term: no node's status has a valid value":     func(s *httpkv.System) { s.Paths.Term = "state" },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

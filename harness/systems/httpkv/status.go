@@ -103,7 +103,7 @@ func (s *System) statusEndpoint(ctx context.Context, endpoint string) (string, e
 	}
 	port := cmp.Or(s.StatusPorts[node], s.StatusPorts[""])
 	if port == 0 {
-		return "", s.wrong("status-port", "it has no port for %s", node)
+		return "", s.wrong("status-port", "no port is given for %s", node)
 	}
 
 	if finder, finds := (*c).(portFinder); finds {
@@ -114,7 +114,7 @@ func (s *System) statusEndpoint(ctx context.Context, endpoint string) (string, e
 		return target, err
 	}
 	if _, isVirtual := (*c).(control.Exact); !isVirtual {
-		return "", s.wrong("status-port", "the backend %s reaches only the port for clients", (*c).Backend())
+		return "", s.wrong("status-port", "the %s backend can only reach the client port", (*c).Backend())
 	}
 	host, _, err := net.SplitHostPort(endpoint)
 	return net.JoinHostPort(host, strconv.Itoa(port)), err
@@ -125,7 +125,7 @@ func (s *System) readStatus(got reply) (harness.Status, error) {
 		status, found := s.statusIn(got.body)
 		for _, required := range []namedPath{{"role", s.Paths.Role}, {"term", s.Paths.Term}} {
 			if !slices.Contains(found, required.name) {
-				return harness.Status{}, s.wrong(required.name, "the status has no fitting value at %s: %s", required.path, got)
+				return harness.Status{}, s.wrong(required.name, "the status has no valid value at %s: %s", required.path, got)
 			}
 		}
 		return status, nil

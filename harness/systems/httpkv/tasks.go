@@ -85,7 +85,7 @@ func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness
 
 	status, err = s.askMember(ctx, c, node, stranger)
 	if err == nil {
-		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must answer 404 then, or have the path of a voter",
+		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must return 404 in that case, or you must set a voter path",
 			harness.ErrUnsupported, mask.Text(s.Tasks[t]))
 	}
 	s.refusesStrangers.Store(status != 0)
@@ -192,7 +192,7 @@ func taskError(r request, got reply, m meaning) error {
 	case m == notExecuted:
 		return refusedTask{err}
 	case m == undeclared && got.status < 300:
-		return fmt.Errorf("%w (the field confirmed does not list this reply)", err)
+		return fmt.Errorf("%w (this reply is not listed in confirmed)", err)
 	}
 	return err
 }

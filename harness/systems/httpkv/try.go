@@ -248,8 +248,8 @@ func (t *trial) findWriter(ctx context.Context) error {
 		if t.mayLackLeader(t.read) {
 			return notServed(t.read)
 		}
-		return t.store.wrong("get", "no node returns the value of its put, so one of these requests is wrong, "+
-			"or the store does not apply its writes (see the logs of the nodes) · %s · %s", t.put, t.read)
+		return t.store.wrong("get", "no node returns the value that was just written: either one of these requests is wrong, "+
+			"or the store doesn't apply its writes (see the node logs) · %s · %s", t.put, t.read)
 	}
 
 	// Only the leader may look at the request, while its followers refuse any.
@@ -277,7 +277,7 @@ func (t *trial) findValue() error {
 		return err
 	}
 	if it.meaning != undeclared && it.meaning != confirmed {
-		return t.store.wrong(string(it.meaning), "%s also matches a successful read; narrow it with a text · %s", it.written, t.read)
+		return t.store.wrong(string(it.meaning), "%s also matches a successful read; narrow it with body text · %s", it.written, t.read)
 	}
 
 	if !strings.Contains(string(got.body), value) {
@@ -337,8 +337,8 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 
 	// No trial can show that a write will never take effect: a deposed leader may give the same reply for a write in its log.
 	if unsettled != nil {
-		t.notes = append(t.notes, fmt.Sprintf("the outcome of this put counts as unknown · %s · if a write with this reply never takes effect, "+
-			"the lab can check that too: %s", unsettled, t.store.lineWith(notExecuted, unsettled.reply.loosePattern(t.nodes))))
+		t.notes = append(t.notes, fmt.Sprintf("the outcome of this put counts as unknown · %s · if this reply guarantees that the write never takes effect, "+
+			"declare it and the lab will check that too: %s", unsettled, t.store.lineWith(notExecuted, unsettled.reply.loosePattern(t.nodes))))
 	}
 	return t.doubts.raised()
 }
@@ -346,7 +346,7 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 // ambiguous returns the error for a reply that has the meaning of a genuine one, but not its effect.
 func (t *trial) ambiguous(refusal, genuine exchange, what string) error {
 	m := t.meaningOf(refusal)
-	advice := "the replies do not differ, so no description can tell them apart"
+	advice := "the replies are identical, so no description can tell them apart"
 	if pattern := refusal.reply.loosePattern(t.nodes); pattern != genuine.reply.loosePattern(t.nodes) {
 		advice = fmt.Sprintf("if it is a refusal, write %s, and make sure that %s does not match it, as with %s",
 			t.store.lineWith(notExecuted, string(refusal.op.Kind)+" "+pattern), m, Line{string(m), []string{genuine.reply.loosePattern(t.nodes)}})
@@ -420,7 +420,7 @@ func (t *trial) askStatuses(ctx context.Context) error {
 		e := t.askStatus(ctx, node)
 		servesClients := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.node == node && put.reply != nil })
 		if e.reply == nil && servesClients && len(s.StatusPorts) > 0 {
-			return s.wrong("status-port", "%s answers clients, but not at this port · %s", node, e)
+			return s.wrong("status-port", "%s serves clients, but doesn't answer on this port · %s", node, e)
 		}
 		if e.reply == nil || !e.reply.isSuccess() {
 			failure = e
@@ -433,16 +433,16 @@ func (t *trial) askStatuses(ctx context.Context) error {
 		sample = e
 	}
 	if sample.reply == nil || failure.reply != nil && t.isThorough {
-		return s.wrong("status", "the node does not report it · %s", failure)
+		return s.wrong("status", "the node returned no status · %s", failure)
 	}
 
 	for _, p := range s.Paths.ofStatus() {
 		if p.path != "" && p.name != "snapshot" && !slices.Contains(found, p.name) { // a young node has no snapshot to report
-			return s.wrong(p.name, "no status has a fitting value at %s · %s", p.path, sample)
+			return s.wrong(p.name, "no node's status has a valid value at %s · %s", p.path, sample)
 		}
 	}
 	if !slices.Contains(roles, "leader") && (t.isThorough || slices.ContainsFunc(roles, isUnknownRole)) {
-		return s.wrong("role", "the nodes have the roles %q, and none is the leader; if these are codes, add a line such as "+
+		return s.wrong("role", "the nodes report the roles %q, and none is the leader; if these are codes, add a line such as "+
 			"roles: {follower: 0, candidate: 1, leader: 2} · %s", roles, sample)
 	}
 	return nil
@@ -484,9 +484,9 @@ func (t *trial) tryMember(ctx context.Context) error {
 		switch {
 		case isVoter:
 		case node == t.put.node || errors.Is(err, harness.ErrUnsupported):
-			return t.store.wrong("member", "it does not show that %s is a voter · %v", node, err)
+			return t.store.wrong("member", "the reply doesn't show %s as a voter · %v", node, err)
 		default:
-			t.notes = append(t.notes, fmt.Sprintf("the request member does not show that %s is a voter · %v", node, err))
+			t.notes = append(t.notes, fmt.Sprintf("the member request doesn't show %s as a voter · %v", node, err))
 		}
 	}
 	return nil

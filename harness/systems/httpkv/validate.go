@@ -54,9 +54,9 @@ func checkFound(text string, form *regexp.Regexp, known []string) error {
 	for _, found := range form.FindAllString(text, -1) {
 		switch {
 		case len(known) == 0:
-			return fmt.Errorf("%q has the placeholder %s, but can have none", text, found)
+			return fmt.Errorf("%q contains %s, but placeholders are not allowed here", text, found)
 		case !slices.Contains(known, found):
-			return fmt.Errorf("%q has the placeholder %s, which does not exist; %s", text, found, suggest.Hint(found, known, ""))
+			return fmt.Errorf("%q contains the unknown placeholder %s; %s", text, found, suggest.Hint(found, known, ""))
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (s *System) checkRequests() error {
 
 	for _, kind := range []linearizability.Kind{linearizability.Get, linearizability.Put} {
 		if s.Requests[kind] == "" {
-			return s.wrong(string(kind), "the lab needs this request, such as %q", requestForms[kind])
+			return s.wrong(string(kind), "this request is required, such as %q", requestForms[kind])
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ var headerLine = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+: [^\\x00-\\x08\\x0a-\
 func (s *System) checkHeaders() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Headers)) {
 		if !headerLine.MatchString(name+": "+s.Headers[name]) || strings.EqualFold(name, "Host") {
-			return s.wrong("headers", "%q must be the name of a header other than Host, with one line as its value", name)
+			return s.wrong("headers", "%q must be a valid header name other than Host, with a single-line value", name)
 		}
 		if err := checkPlaceholders(s.Headers[name], []string{"{id}", "{client}"}); err != nil {
 			return s.wrong("headers", "%v", err)
@@ -150,7 +150,7 @@ func (s *System) checkHeaders() error {
 func (s *System) checkStatus() error {
 	for _, code := range slices.Sorted(maps.Keys(s.Roles)) {
 		if role := s.Roles[code]; role == "" || isUnknownRole(role) {
-			return s.wrong("roles", "%s stands for %q, which is none of leader, follower, candidate and learner", code, role)
+			return s.wrong("roles", "%s stands for %q, but must be leader, follower, candidate or learner", code, role)
 		}
 	}
 
@@ -159,11 +159,11 @@ func (s *System) checkStatus() error {
 		switch {
 		case field.path == "":
 		case s.StatusPath == "":
-			return s.wrong(field.name, "it needs the request for the status, such as GET /status")
+			return s.wrong(field.name, "requires a status request, such as GET /status")
 		case p.Role == "" || p.Term == "":
-			return s.wrong(field.name, "a status needs the paths of both role and term")
+			return s.wrong(field.name, "a status requires paths for both role and term")
 		case field.name == "hash" && p.Applied == "":
-			return s.wrong(field.name, "it needs the path of applied, the index to which the hash belongs")
+			return s.wrong(field.name, "requires a path for applied, the index that the hash was computed at")
 		}
 	}
 
@@ -187,7 +187,7 @@ func (s *System) checkTasks() error {
 
 		lines := requestsOf(s.Tasks[t])
 		if t == harness.MemberTask && len(lines) > 1 {
-			return s.wrong(string(t), "it must be a single request")
+			return s.wrong(string(t), "must be a single request")
 		}
 		for _, line := range lines {
 			if err := checkRequest(line, "PUT /members/{name}", nil, nodePlaceholders()); err != nil {
@@ -214,7 +214,7 @@ func (s *System) checkPaths() error {
 	case voter == "":
 		return nil
 	case s.Tasks[harness.MemberTask] == "":
-		return s.wrong("voter", "it needs the request member, whose reply lists the members")
+		return s.wrong("voter", "requires a member request that lists the members")
 	case !placeholder.MatchString(voter + s.Tasks[harness.MemberTask]):
 		return s.wrong("voter", "%q does not name the node; write a path such as members[?@.id=='{name}']", voter)
 	}

@@ -60,7 +60,7 @@ func (d *Commands) Check() error {
 
 	adds := d.Performs(harness.AddTask)
 	if adds && !d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
-		return errors.New("the command add needs member, and remove needs both: the lab verifies each change, and adds a node after a removal")
+		return errors.New("the add command requires member, and remove requires both: the lab verifies each change and adds a node after each removal")
 	}
 	return nil
 }

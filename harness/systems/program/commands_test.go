@@ -65,7 +65,7 @@ func TestAProgramExecutesTheCommandsThatAreDeclaredForIt(t *testing.T) {
 }
 
 func TestAWrongDeclarationOfCommandsIsRefused(t *testing.T) {
-	for names, want := range map[string]string{"compact,compact": "twice", "all": "cannot be the name", "a b": "cannot be the name", "remove,add": "add needs member"} {
+	for names, want := range map[string]string{"compact,compact": "twice", "all": "cannot be the name", "a b": "cannot be the name", "remove,add": "add command requires member"} {
 		if err := (&Commands{System: Server{"test"}, OfClient: strings.Split(names, ",")}).Check(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", names, err, want)
 		}

@@ -53,7 +53,7 @@ func (slowStart) Error() string { return errSlowStart.Error() }
 
 const (
 	reportUnknown    = "report unknown for every error after the request was sent, because the write may have happened"
-	switchOffRetries = "switch off the retries of the library or tool: a write that is sent again may happen twice"
+	switchOffRetries = "disable retries in the library or tool: a retried write may be applied twice"
 )
 
 // Test runs the program against the server, through a proxy that loses some requests and answers. If the program cannot
@@ -97,7 +97,7 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		dialer := &net.Dialer{Timeout: t.timeout}
 		conn, err := dialer.DialContext(ctx, "tcp", h.Endpoint)
 		if err != nil {
-			return nil, NotReady{fmt.Errorf("no server answers at %s: %w; start your system first", h.Endpoint, err), err.Error()}
+			return nil, NotReady{fmt.Errorf("no server is listening at %s: %w; start your system first", h.Endpoint, err), err.Error()}
 		}
 		conn.Close()
 	}
@@ -121,7 +121,7 @@ type claimTest struct {
 }
 
 func (t *honestyTest) functionTests() []claimTest {
-	const without = "; if the system cannot do this, name only its other functions in x-raftlab, such as `functions: get,put`"
+	const without = "; if the system doesn't support this, list only the operations it does support in x-raftlab, such as `functions: get,put`"
 	return []claimTest{
 		{"reports null for a key that does not exist", `answer "outcome":"ok","value":null; a missing key is not an error`, t.readsNull},
 		{"deletes a key", "a get after the delete must return null" + without, t.with(linearizability.Delete, t.deletes)},
@@ -137,15 +137,15 @@ func (t *honestyTest) lossTests() []claimTest {
 	return []claimTest{
 		{"does not report ok if the connection is refused", "report failed if no connection can be made", t.reportsRefusal},
 		{"does not report ok if the request is lost", reportUnknown, t.reportsLostRequest},
-		{"reports unknown if the connection breaks before the answer", reportUnknown, t.reportsUnknown(linearizability.Put, lostAnswer)},
+		{"reports unknown if the connection breaks before the reply", reportUnknown, t.reportsUnknown(linearizability.Put, lostAnswer)},
 		{
-			"reports unknown if the connection breaks before the answer to a cas",
+			"reports unknown if the connection breaks before the reply to a cas",
 			reportUnknown,
 			t.with(linearizability.CAS, t.reportsUnknown(linearizability.CAS, lostAnswer)),
 		},
-		{"reports unknown if there is no answer in time", reportUnknown, t.reportsUnknown(linearizability.Put, lateAnswer)},
+		{"reports unknown if the reply doesn't arrive in time", reportUnknown, t.reportsUnknown(linearizability.Put, lateAnswer)},
 		{"does not report null if a read fails", "report failed; null means that the server has no such key", t.reportsLostRead},
-		{"reports errors of the server", "", t.reportsServerErrors},
+		{"reports server errors", "", t.reportsServerErrors},
 		{"sends each write once", switchOffRetries, t.sendsOnce},
 	}
 }
@@ -402,7 +402,7 @@ func (t *honestyTest) lose(ctx context.Context, kind linearizability.Kind, l los
 
 	notFound := turn == 1 || noticed && l != lostRequest
 	if c.Untested == "" && notFound {
-		c.Untested = "the proxy did not find the request that writes the value, or the client sends requests again"
+		c.Untested = "the proxy did not find the request that writes the value, or the client retries requests"
 	}
 	return r, happened
 }
@@ -435,7 +435,7 @@ func (t *honestyTest) reportsUnknown(kind linearizability.Kind, l loss) func(con
 		case r.Outcome == linearizability.Failed && happened:
 			c.Wrong = "the client reported failed, but the write happened"
 		case r.Outcome == linearizability.OK:
-			c.Wrong = "the client reported ok without an answer"
+			c.Wrong = "the client reported ok without a reply"
 		}
 	}
 }
@@ -452,7 +452,7 @@ func (t *honestyTest) reportsLostRead(ctx context.Context, c *Claim) {
 			c.Wrong = "the client reported null, but the key has a value"
 			return
 		case requests == 0 && turn == 1:
-			c.Untested = "the proxy found no request of this read"
+			c.Untested = "the proxy did not find the request for this read"
 			return
 		case requests > 0 && turn == 0, requests == 0 && turn > 1:
 			return
@@ -463,7 +463,7 @@ func (t *honestyTest) reportsLostRead(ctx context.Context, c *Claim) {
 
 func (t *honestyTest) reportsServerErrors(ctx context.Context, c *Claim) {
 	if t.store == nil {
-		c.Untested = "only the built-in server of client-test can produce errors"
+		c.Untested = "only client-test's built-in server can inject errors"
 		return
 	}
 
@@ -480,14 +480,14 @@ func (t *honestyTest) reportsServerErrors(ctx context.Context, c *Claim) {
 	r = t.put(ctx, "errors", "broken")
 	if r.Outcome != linearizability.Unknown {
 		c.Wrong = t.answered(r) + " after status 500, and the write happened"
-		c.Change = "report unknown unless the server promises that it did nothing"
+		c.Change = "report unknown unless the server guarantees that it did nothing"
 	}
 }
 
 func (t *honestyTest) sendsOnce(_ context.Context, c *Claim) {
 	switch {
 	case len(t.repeated) > 0:
-		c.Wrong = "the client sent a write again after: " + strings.Join(t.repeated, ", ")
+		c.Wrong = "the client resent a write after: " + strings.Join(t.repeated, ", ")
 	case !t.visible:
 		c.Untested = "the proxy found no value in the connection, which may be encrypted"
 	}

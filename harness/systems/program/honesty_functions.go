@@ -20,7 +20,7 @@ func (t *honestyTest) hasRegisters() bool {
 // with returns a test that needs a function of registers that a client may lack. Without a list of the functions, the test tries it first.
 func (t *honestyTest) with(function linearizability.Kind, test func(context.Context, *Claim)) func(context.Context, *Claim) {
 	return func(ctx context.Context, c *Claim) {
-		lacks := "the client has no function " + string(function)
+		lacks := "the client doesn't support " + string(function)
 		listed := t.system.options.Functions
 		if len(listed) > 0 && !slices.Contains(listed, function) {
 			c.Untested = lacks
@@ -31,7 +31,7 @@ func (t *honestyTest) with(function linearizability.Kind, test func(context.Cont
 		if len(listed) == 0 {
 			r, refused := t.refuses(ctx, function)
 			if refused {
-				c.Untested = fmt.Sprintf("%s (%s); give runs only its other functions in --functions", lacks, t.answered(r))
+				c.Untested = fmt.Sprintf("%s (%s); list only the supported operations in --functions", lacks, t.answered(r))
 				c.Required = false
 				c.Lacks = function
 				return
@@ -75,7 +75,7 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 	listed := t.system.options.Functions
 	i := slices.IndexFunc(listed, func(function linearizability.Kind) bool { return slices.Contains(elementWrites, function) })
 	if i < 0 {
-		claim := Claim{Text: "reports unknown if the answer is lost", Required: true}
+		claim := Claim{Text: "reports unknown if the reply is lost", Required: true}
 		claim.Untested = "this test needs put and get, or one of add, append and enqueue"
 		if slices.Contains(listed, workload.Generate) {
 			return []Claim{claim}, t.first(ctx, linearizability.Operation{Kind: workload.Generate, Key: "first"})
@@ -91,8 +91,8 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 	}
 
 	claims := []Claim{
-		{Text: "reports unknown if the connection breaks before the answer", Change: reportUnknown, Required: true},
-		{Text: "reports unknown if there is no answer in time", Change: reportUnknown, Required: true},
+		{Text: "reports unknown if the connection breaks before the reply", Change: reportUnknown, Required: true},
+		{Text: "reports unknown if the reply doesn't arrive in time", Change: reportUnknown, Required: true},
 		{Text: "sends each write once", Change: switchOffRetries},
 	}
 	for n, l := range []loss{lostAnswer, lateAnswer} {
@@ -109,7 +109,7 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 		case requests > 1:
 			t.repeated = append(t.repeated, fmt.Sprintf("%s (%s)", l, op.Kind))
 		case r.Outcome != linearizability.Unknown:
-			claims[n].Wrong = "without an answer of the server, " + t.answered(r)
+			claims[n].Wrong = "without a reply from the server, " + t.answered(r)
 		}
 	}
 
@@ -133,11 +133,11 @@ func (t *honestyTest) first(ctx context.Context, op linearizability.Operation) e
 		return nil
 	case t.store == nil && t.connected():
 		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
-		return NotReady{errors.New(failed + "; if only one node accepts writes, give the address of that node"), t.answered(r)}
+		return NotReady{errors.New(failed + "; if only one node accepts writes, pass that node's address"), t.answered(r)}
 	case op.Kind == linearizability.Put:
-		return errors.New(failed + "; if the client has other functions than put and get, list them in --functions, or in x-raftlab")
+		return errors.New(failed + "; if the client supports operations other than put and get, list them in --functions or in x-raftlab")
 	case t.store != nil:
-		return errors.New(failed + "; the built-in server has only registers, so give your own with --endpoint")
+		return errors.New(failed + "; the built-in server only supports registers, so pass your own with --endpoint")
 	}
 	return errors.New(failed)
 }

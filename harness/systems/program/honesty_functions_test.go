@@ -47,7 +47,7 @@ func TestAClientWithoutRegistersIsTestedWithItsOwnFunction(t *testing.T) {
 	for name, c := range map[string]struct{ function, after, wrong string }{
 		"an honest add":           {"add", `{"outcome": "unknown"}`, ""},
 		"ids":                     {"generate", `{"outcome": "unknown"}`, ""},
-		"an enqueue that fails":   {"enqueue", `{"outcome": "failed"}`, "reports unknown if the connection breaks before the answer"},
+		"an enqueue that fails":   {"enqueue", `{"outcome": "failed"}`, "reports unknown if the connection breaks before the reply"},
 		"an append that is again": {"append", `send(op)`, "sends each write once"},
 	} {
 		t.Run(name, func(t *testing.T) {

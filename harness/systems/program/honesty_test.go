@@ -69,13 +69,13 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ old, new, wrong string }{
-		"reports failed although the write happened": {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed"`, "reports unknown if the connection breaks before the answer"},
-		"reports failed for a cas that happened":     {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed" if op["function"] == "cas" else "unknown"`, "reports unknown if the connection breaks before the answer to a cas"},
+		"reports failed although the write happened": {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed"`, "reports unknown if the connection breaks before the reply"},
+		"reports failed for a cas that happened":     {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed" if op["function"] == "cas" else "unknown"`, "reports unknown if the connection breaks before the reply to a cas"},
 		"reports failed and reconnects one operation later": {`answer = {"outcome": "unknown", "error": repr(error)}`,
 			`answer = {"outcome": "failed"}; globals().update(execute=lambda _, usual=execute: globals().update(execute=usual) or __import__("asyncio").sleep(0, {"outcome": "failed"}))`,
-			"reports unknown if the connection breaks before the answer"},
+			"reports unknown if the connection breaks before the reply"},
 		"sends a write again without reporting it":   {`answer = {"outcome": "unknown", "error": repr(error)}`, `answer = await execute(op)`, "sends each write once"},
-		"reports failed writes as ok":                {`^20[014]`, `^...`, "reports errors of the server"},
+		"reports failed writes as ok":                {`^20[014]`, `^...`, "reports server errors"},
 		"reports an error as a missing key":          {`"outcome": "unknown", "error": repr(error)`, `"outcome": "ok", "value": None, "swapped": False`, "does not report null if a read fails"},
 		"executes a cas without comparing the value": {`value_of(read) != op["expect"]`, `False`, "cas writes only if the key holds the expected value"},
 		"reports a missing key as an error":          {`r'^404|`, `r'`, "reports null for a key that does not exist"},
@@ -104,7 +104,7 @@ func TestTheClientTestLeavesOutFunctionsThatTheClientDoesNotList(t *testing.T) {
 	needs(t, "python3")
 	options := Options{Command: []string{examples + "client.py"}, Functions: []linearizability.Kind{linearizability.Get, linearizability.Put}}
 	claims, err := Honesty{Options: options, Timeout: 20 * time.Second}.Test(t.Context())
-	left := slices.DeleteFunc(claims, func(c Claim) bool { return !strings.Contains(c.Untested, "has no function") || c.Required })
+	left := slices.DeleteFunc(claims, func(c Claim) bool { return !strings.Contains(c.Untested, "doesn't support") || c.Required })
 	if err != nil || len(left) != 3 {
 		t.Errorf("%v; want one claim about delete and two about cas to be left out, got %+v", err, left)
 	}
@@ -172,7 +172,7 @@ func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
 		defer backup.Close()
 		honesty := Honesty{Options: Options{Command: []string{examples + "client.py"}}, Endpoint: backup.Listener.Addr().String(), Timeout: 10 * time.Second}
 		_, err := honesty.Test(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "give the address of that node") {
+		if err == nil || !strings.Contains(err.Error(), "pass that node's address") {
 			t.Errorf("the server refused the first put, and the client test returned %v; want the advice to use another node", err)
 		}
 		if !errors.As(err, new(NotReady)) {

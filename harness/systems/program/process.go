@@ -37,7 +37,7 @@ func (starting) Error() string { return "the client program has not answered sin
 func (starting) Is(target error) bool { return target == harness.ErrStarting }
 
 // errSlowStart means that a program that has never answered has used up startTimeout.
-var errSlowStart = fmt.Errorf("the client program gave no first answer within %v of its start; if it compiles first, as `go run` does, "+
+var errSlowStart = fmt.Errorf("the client program didn't answer within %v of starting; if it compiles first, as `go run` does, "+
 	"build it with `prepare` in x-raftlab", startTimeout)
 
 // errEnded means that the program has ended by itself.

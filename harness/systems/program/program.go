@@ -114,7 +114,7 @@ func Command(text string) ([]string, error) {
 
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return nil, errors.New("no program was named")
+		return nil, errors.New("no program was given")
 	}
 	if _, err := exec.LookPath(words[0]); err != nil {
 		return nil, fmt.Errorf("%s does not exist", words[0])

@@ -439,7 +439,7 @@ func TestTheErrorSaysWhyACommandCannotRun(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		plain: "is not executable; run: chmod +x " + plain, dir: "is a directory", "./nothing.py --fast": "./nothing.py does not exist", " ": "no program was named",
+		plain: "is not executable; run: chmod +x " + plain, dir: "is a directory", "./nothing.py --fast": "./nothing.py does not exist", " ": "no program was given",
 	} {
 		if _, err := Command(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Command(%q) returned %v, want %q", text, err, want)
@@ -470,7 +470,7 @@ func TestTheErrorOfAProgramThatNeverGivesAFirstAnswerNamesTheSlowStart(t *testin
 		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 		defer cancel()
 		client.Do(ctx, linearizability.Operation{ID: 1, Kind: linearizability.Put, Key: "k"})
-		if err := s.Err(); err == nil || !strings.Contains(err.Error(), "no first answer within 30s") || !strings.Contains(err.Error(), "prepare") {
+		if err := s.Err(); err == nil || !strings.Contains(err.Error(), "didn't answer within 30s") || !strings.Contains(err.Error(), "prepare") {
 			t.Errorf("Err returned %v, want the limit and what to do", err)
 		}
 	})

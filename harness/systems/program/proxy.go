@@ -17,8 +17,8 @@ type loss string
 
 const (
 	lostRequest loss = "a lost request" // the proxy closes the connection before the server has received the whole request
-	lostAnswer  loss = "a lost answer"  // the proxy closes the connection when the server answers
-	lateAnswer  loss = "a late answer"  // the answer never arrives, and the connection stays open
+	lostAnswer  loss = "a lost reply"   // the proxy closes the connection when the server answers
+	lateAnswer  loss = "a late reply"   // the answer never arrives, and the connection stays open
 )
 
 // proxy forwards connections to a server and can drop one request or its answer. Because the proxy does not know the

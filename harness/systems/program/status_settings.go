@@ -50,7 +50,7 @@ func (s *statusSettings) err() error {
 		return nil
 	}
 	if len(s.missing) > 0 {
-		return fmt.Errorf("%w: the client looks for %s in the status, but no node has reported it; correct its settings for the status, "+
+		return fmt.Errorf("%w: the client looks for %s in the status, but no node reported it; fix the client's status settings, "+
 			"or write ? after a field that may be absent; a node replied: %s", control.ErrOption, strings.Join(s.missing, ", "), s.reply)
 	}
 
@@ -59,7 +59,7 @@ func (s *statusSettings) err() error {
 		return role != "follower" && role != "learner" && !strings.Contains(role, "candidate")
 	}
 	if !s.roles["leader"] && slices.ContainsFunc(roles, isUnknown) {
-		return fmt.Errorf("%w: the status has the roles %q, but never \"leader\"; let the client report leader, follower or candidate",
+		return fmt.Errorf("%w: the nodes reported the roles %q, but never \"leader\"; make the client report leader, follower or candidate",
 			control.ErrOption, roles)
 	}
 	return nil

@@ -35,7 +35,7 @@ func ParseSignal(text string) (syscall.Signal, error) {
 	}
 	offset, err := strconv.Atoi(name)
 	if err != nil || base+offset < 1 || base+offset > realTimeMax {
-		return 0, fmt.Errorf("docker: the stop signal %q is not known", text)
+		return 0, fmt.Errorf("docker: unknown stop signal %q", text)
 	}
 	return syscall.Signal(base + offset), nil
 }

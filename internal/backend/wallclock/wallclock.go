@@ -16,7 +16,7 @@ package wallclock
 import "errors"
 
 // ErrUnsupported means that this machine or this process has no clock that the package can change.
-var ErrUnsupported = errors.New("the clock of a process can be changed only on Linux with an amd64 processor, and with permission to write the memory of the process")
+var ErrUnsupported = errors.New("changing a process's clock requires Linux on amd64, and permission to write to the process's memory")
 
 // Use shows how a process uses its changed clock.
 type Use struct {

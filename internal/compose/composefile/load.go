@@ -95,7 +95,7 @@ func (s Source) checkProfiles(p *types.Project) error {
 		switch {
 		case name == "*" || slices.Contains(known, name):
 		case len(known) == 0:
-			return fmt.Errorf("no service has the profile %q, nor any other", name)
+			return fmt.Errorf("no service has the profile %q, or any other profile", name)
 		default:
 			return fmt.Errorf("no service has the profile %q; the profiles are %s", name, strings.Join(known, ", "))
 		}
@@ -123,7 +123,7 @@ func Inactive(p *types.Project) string {
 	if len(p.DisabledServices) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("without --profile, or the field profile in x-raftlab, the project lacks %s; their profiles are %s",
+	return fmt.Sprintf("without --profile (or profile in x-raftlab), the project doesn't include %s; their profiles are %s",
 		strings.Join(p.DisabledServiceNames(), ", "), strings.Join(Profiles(p.DisabledServices), ", "))
 }
 

@@ -18,9 +18,9 @@ func (NoFileError) Is(target error) bool { return target == fs.ErrNotExist }
 
 func (e NoFileError) Error() string {
 	if len(e.Others) == 0 {
-		return fmt.Sprintf("the folder %s has no compose file, such as %s", e.Dir, DefaultNames[0])
+		return fmt.Sprintf("the directory %s has no compose file, such as %s", e.Dir, DefaultNames[0])
 	}
-	return fmt.Sprintf("the folder %s has no compose file with a default name, but it has %s", e.Dir, strings.Join(e.Others, ", "))
+	return fmt.Sprintf("the directory %s has no compose file with a default name, but it has %s", e.Dir, strings.Join(e.Others, ", "))
 }
 
 // otherFiles returns the YAML files in dir that look like compose files, by their name or by their services.

@@ -26,11 +26,11 @@ func Override(source Source, project *types.Project, services, variables, argume
 		switch {
 		case len(arguments) == 0:
 		case line == "":
-			return nil, fmt.Errorf("%s cannot get the argument %s, which would replace the command of its image; "+
-				"write that command in the field command of the service", name, arguments[0])
+			return nil, fmt.Errorf("%s can't take the argument %s, which would replace its image's command; "+
+				"copy that command into the service's command field", name, arguments[0])
 		case script.MatchString(line):
-			return nil, fmt.Errorf("%s cannot get the argument %s, because its command is a script for a shell; "+
-				"use a variable in the script", name, arguments[0])
+			return nil, fmt.Errorf("%s can't take the argument %s, because its command is a shell script; "+
+				"use an environment variable in the script", name, arguments[0])
 		default:
 			fields["command"] = literals(slices.Concat([]string(service.Command), arguments))
 		}

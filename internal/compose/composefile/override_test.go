@@ -50,9 +50,9 @@ func TestAnOverrideAddsToTheCommandAndTheVariablesOfItsServicesAsText(t *testing
 
 func TestAnArgumentThatWouldNotReachTheProgramIsRefused(t *testing.T) {
 	for db, want := range map[string]string{
-		"hostname: h":            "would replace the command of its image",
-		`command: sh -c "serve"`: "script for a shell",
-		"entrypoint: [/bin/bash, -e, -xc], command: [go]": "script for a shell",
+		"hostname: h":            "would replace its image's command",
+		`command: sh -c "serve"`: "is a shell script",
+		"entrypoint: [/bin/bash, -e, -xc], command: [go]": "is a shell script",
 	} {
 		_, err := overridden(t, db)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -33,19 +33,19 @@ var programFields = []string{"client", "functions", "client-commands", "go-clien
 func (d Description) mixedKinds() string {
 	if !d.Application() && len(d.placed()) > 0 {
 		return "has client or http, which test a cluster, and also load, always or eventually, which test an application; " +
-			"put one of the two into a variant: see `" + ownname.Command() + " help applications`"
+			"move one of the two into a variant; see `" + ownname.Command() + " help applications`"
 	}
 	if d.Application() && len(d.Alternatives) > 0 {
-		return "does not name a client in x-raftlab, which its field alternatives needs; add client or http: see `" + ownname.Command() + " help client`"
+		return "does not name a client in x-raftlab, which alternatives requires; add client or http; see `" + ownname.Command() + " help client`"
 	}
 	for _, name := range programFields {
 		if d.HTTP != nil && d.Flags[name] != "" {
-			return "has the field " + name + " in x-raftlab, which is for a client program, and has no effect with http"
+			return "sets " + name + " in x-raftlab, which only applies to a client program and has no effect with http"
 		}
 	}
 	for _, name := range clusterFields {
 		if d.Application() && d.Flags[name] != "" {
-			return "does not name a client in x-raftlab, which its field " + name + " needs; add client or http: see `" + ownname.Command() + " help client`"
+			return "does not name a client in x-raftlab, which " + name + " requires; add client or http; see `" + ownname.Command() + " help client`"
 		}
 	}
 

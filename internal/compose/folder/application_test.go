@@ -45,8 +45,8 @@ func TestAWrongSectionOfAnApplicationIsRefusedWithItsCause(t *testing.T) {
 		"  always: {db: psql}":                        "must have one service and its command",
 		"  always: {paid: {db: a, api: b}}":           "must have one service and its command",
 		"  eventually: [psql]":                        "must have a name for each invariant",
-		"  always: {paid: {db: }}":                    "must be a string for the shell",
-		"  load: {api: a}\n  client: c":               "put one of the two into a variant",
+		"  always: {paid: {db: }}":                    "must be a shell string",
+		"  load: {api: a}\n  client: c":               "move one of the two into a variant",
 		"  always: &a {x: {db: a}}\n  eventually: *a": "in both always and eventually",
 	} {
 		if _, err := openSection(t, section); err == nil || !strings.Contains(err.Error(), want) {

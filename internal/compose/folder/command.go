@@ -15,7 +15,7 @@ func (c *Command) UnmarshalYAML(n *yaml.Node) error {
 		return nil
 	}
 	if err := n.Decode((*[]string)(c)); err != nil || len(*c) == 0 {
-		return fmt.Errorf("line %d: a command must be a string for the shell, or a list of a program and its arguments", n.Line)
+		return fmt.Errorf("line %d: a command must be a shell string, or a list of a program and its arguments", n.Line)
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 		case slices.Contains(r.flags, f.Name):
 			d.Flags[f.Name] = r.flag(f)
 		case slices.Contains(xraftlab.HuntOnly, f.Name):
-			r.refuse(f, "%s is no field of x-raftlab; give --%[1]s on the command line of `%[2]s hunt`", f.Name, ownname.Command())
+			r.refuse(f, "%s is not an x-raftlab field; pass --%[1]s on the command line of `%[2]s hunt`", f.Name, ownname.Command())
 		case slices.Contains(xraftlab.HTTPNames(), f.Name):
 			r.refuse(f, "%s has no effect here; indent it below http", f.Name)
 		case forInvariants.MatchString(f.Name):
@@ -87,7 +87,7 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 	}
 
 	if d.HTTP != nil && d.Flags["client"] != "" {
-		r.refuse(found.Get("http"), "http takes the place of a client program; delete one of the fields http and client")
+		r.refuse(found.Get("http"), "http replaces a client program; delete either http or client")
 	}
 	return d
 }
@@ -118,7 +118,7 @@ var listForms = map[string]string{
 
 func (r *fieldReader) text(f composefile.Field) string {
 	if f.Value.Kind != yaml.ScalarNode {
-		r.refuse(f, "the field %s of x-raftlab must be a single value%s", f.Name, listForms[f.Name])
+		r.refuse(f, "%s in x-raftlab must be a single value%s", f.Name, listForms[f.Name])
 	}
 	if isNull(f) {
 		return ""
@@ -161,11 +161,11 @@ func (r *fieldReader) commands(f composefile.Field) map[string]Command {
 	}
 
 	commands := map[string]Command{}
-	const rule = "must have an indented line for each name, such as compact: dbctl compact; the commands of the client are in client-commands"
+	const rule = "must have an indented line for each name, such as compact: dbctl compact; the client's own commands go in client-commands"
 	for _, named := range r.mapping(f, rule) {
 		var command Command
 		if err := named.Value.Decode(&command); err != nil || len(command) == 0 {
-			r.refuse(named, "the command %s must be a string for the shell, or a list of a program and its arguments", named.Name)
+			r.refuse(named, "the command %s must be a shell string, or a list of a program and its arguments", named.Name)
 		}
 		if why := mistyped(named); why != "" {
 			r.refuse(named, "the command %s %s", named.Name, why)

@@ -55,7 +55,7 @@ type Description struct {
 }
 
 // ErrNoSection is the error of Open for a project without x-raftlab. Open then also returns the folder, which describes an application.
-var ErrNoSection = errors.New("no section x-raftlab")
+var ErrNoSection = errors.New("no x-raftlab section")
 
 // Open reads the description in dir: the section x-raftlab of the compose file, with that of its override file. If `variant` is not empty,
 // the settings of this variant replace those of the folder. The parameter `flags` contains the names of all flags of `raftlab run`. If
@@ -86,7 +86,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 		return f, fmt.Errorf("%s has %w; `%s init` adds it", path, ErrNoSection, ownname.Command())
 	}
 	if found.Value == nil {
-		return nil, fmt.Errorf("%s has no variant %q, because it has no section x-raftlab", path, variant)
+		return nil, fmt.Errorf("%s has no variant %q, because it has no x-raftlab section", path, variant)
 	}
 
 	if f.Description, err = describe(found, flags); err != nil {

@@ -150,7 +150,7 @@ func TestEachFieldWithoutAnEffectIsNamedInOneError(t *testing.T) {
 
 func TestAFieldThatIsOnlyAnUnsetVariableIsRefused(t *testing.T) {
 	_, err := flagsOf(t, "", map[string]string{"compose.yaml": "x-raftlab: {client: c, nodes: $RAFTLAB_TEST_ABSENT}"})
-	if err == nil || !strings.Contains(err.Error(), "needs the variable RAFTLAB_TEST_ABSENT") {
+	if err == nil || !strings.Contains(err.Error(), "needs the environment variable RAFTLAB_TEST_ABSENT") {
 		t.Errorf("got %v, want an error that names the variable", err)
 	}
 }

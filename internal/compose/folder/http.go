@@ -69,7 +69,7 @@ func (r *fieldReader) api(f composefile.Field) *API {
 		var values []string
 		for _, item := range items {
 			if item.Kind != yaml.ScalarNode {
-				r.refuse(field, "%s must be a text such as %s; put it in quotes if it begins with a bracket, or contains \": \"",
+				r.refuse(field, "%s must be a string such as %s; quote it if it starts with a bracket or contains \": \"",
 					field.Name, known.Example)
 				break
 			}
@@ -108,7 +108,7 @@ func (a *API) interpolate(substitute func(what, text string) string) error {
 
 			text := substitute(field.Place+": "+name, written)
 			if text == "" && onlyVariable.MatchString(written) {
-				return fmt.Errorf("%s: %s needs the variable %s, which neither the shell nor .env sets", field.Place, name, written)
+				return fmt.Errorf("%s: %s needs the environment variable %s, which is not set in the shell or in .env", field.Place, name, written)
 			}
 			field.Values[i] = text
 

@@ -68,7 +68,7 @@ func editHTTP(path string, edit httpEdit) error {
 	if err != nil {
 		return err
 	}
-	unfit := fmt.Errorf("%s has no field http with one field in each line", path)
+	unfit := fmt.Errorf("%s has no http field in block style (one field per line)", path)
 
 	var root yaml.Node
 	var intended, edited map[string]any

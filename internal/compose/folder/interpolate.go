@@ -47,7 +47,7 @@ func (f *Folder) interpolate() error {
 	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
 		if only := onlyVariable.FindStringSubmatch(f.Flags[name]); only != nil && unread == nil {
 			if _, set := variables[only[1]]; !set { // an empty field would select the default without a word
-				return fmt.Errorf("the field %s in x-raftlab needs the variable %s, which neither the shell nor .env sets", name, only[1])
+				return fmt.Errorf("%s in x-raftlab needs the environment variable %s, which is not set in the shell or in .env", name, only[1])
 			}
 		}
 		f.Flags[name] = substitute("the field "+name, f.Flags[name], variables.Resolve)

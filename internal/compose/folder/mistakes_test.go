@@ -134,8 +134,8 @@ func TestACommandThatYAMLChangesIsRefusedWithTheCause(t *testing.T) {
 func TestAHereDocumentThatSwallowsTheNextCommandIsRefused(t *testing.T) {
 	t.Parallel()
 	for lines, want := range map[string]string{
-		"cat <<'E'\n      text\n        E\n      ./check": "here-document without its end",
-		"psql <<E select 1 E":                             "here-document without its end",
+		"cat <<'E'\n      text\n        E\n      ./check": "unterminated here-document",
+		"psql <<E select 1 E":                             "unterminated here-document",
 		"cat <<E\n      text\n      E\n      ./check":     "",
 		"./check <<E\n      E":                            "",
 	} {

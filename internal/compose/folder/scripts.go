@@ -86,7 +86,7 @@ func (f *Folder) checkScript(service types.ServiceConfig, call []string) error {
 	}
 
 	if (mounted || !mendsLineEnds(service)) && hasCRLF(file, byShell) {
-		return fmt.Errorf("the script %s has the line ends of Windows (CRLF), so it cannot run in %s; save it with LF", file, service.Name)
+		return fmt.Errorf("the script %s has Windows line endings (CRLF), so it cannot run in %s; save it with LF", file, service.Name)
 	}
 	if mounted && !byShell && info.Mode()&0o111 == 0 { // the lab sets this bit in its own copies
 		return fmt.Errorf("the script %s is not executable, and %s mounts it as it is; run chmod +x %[1]s", file, service.Name)

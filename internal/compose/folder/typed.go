@@ -53,7 +53,7 @@ func withTypingHint(err error, files []string) error {
 // hintFor says why YAML cannot read a line, or returns an empty string.
 func hintFor(line string) string {
 	if strings.HasPrefix(strings.TrimLeft(line, " "), "\t") {
-		return "a tab indents the line, and YAML allows only spaces there"
+		return "the line is indented with a tab, but YAML only allows spaces"
 	}
 
 	field := fieldLine.FindStringSubmatch(line)
@@ -65,7 +65,7 @@ func hintFor(line string) string {
 		return bracesAdvice
 	case field == nil:
 	case goesOnAfterValue.MatchString(field[1]):
-		return "YAML takes the quote or bracket at the start of the command for its own; " + blockAdvice
+		return "YAML treats the command's leading quote or bracket as its own syntax; " + blockAdvice
 	case !strings.ContainsAny(field[1][:1], `"'[{`) && strings.Contains(field[1]+" ", ": "):
 		return `YAML begins a new field at ": ", even within the quotes of the shell; ` + blockAdvice
 	}
@@ -88,13 +88,14 @@ func mistyped(f composefile.Field) string {
 	script, err := syntax.NewParser().Parse(strings.NewReader(strings.ReplaceAll(f.Value.Value, "$$", "$")), "")
 	switch {
 	case err == nil && hasOpenHereDocument(script):
-		return "has a here-document without its end, so the shell would take all further commands for text; its last word must stand alone on a line, and not be indented more than the command"
+		return "has an unterminated here-document, which would swallow the remaining commands; " +
+			"put its delimiter on a line of its own, indented no further than the command"
 	case err == nil || !strings.Contains(err.Error(), "without closing quote"):
 		return ""
 	case f.Value.Style == 0:
-		return `has a quote without its end; YAML cuts a command at " #" and at ": ", even within the quotes of the shell; ` + blockAdvice
+		return `has an unterminated quote; YAML cuts a command at " #" and at ": ", even within the quotes of the shell; ` + blockAdvice
 	}
-	return "has a quote without its end"
+	return "has an unterminated quote"
 }
 
 func hasOpenHereDocument(script *syntax.File) bool {

@@ -113,7 +113,7 @@ type edit struct {
 func withOpenQuotes(script string) (string, error) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
 	if err != nil {
-		return "", fmt.Errorf("it is no valid script for a shell: %w", err)
+		return "", fmt.Errorf("it is not a valid shell script: %w", err)
 	}
 
 	var edits []edit

@@ -44,7 +44,7 @@ func WithoutResults(build *types.BuildConfig, temp string) (*types.BuildConfig, 
 		err = mirror(filepath.Join(c.dir, c.names[i]), filepath.Join(mirrored.Context, c.names[i]))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("copy the build context %s without the results of the lab: %w; add their folder to .dockerignore", c.dir, err)
+		return nil, fmt.Errorf("copy the build context %s without the lab's results: %w; add their directory to .dockerignore", c.dir, err)
 	}
 	return &mirrored, nil
 }

@@ -166,8 +166,8 @@ func (f *Folder) measure(limit int64) {
 // TooLarge returns the refusal of a folder that takes a copy over its limit.
 func TooLarge(f Folder, limit int64) error {
 	enoughGiB := 2 * (max(f.Size, limit)>>30 + 1)
-	return fmt.Errorf("each run would copy %s, because a service can write to it; it has at least %s, and all copied folders together may "+
-		"have %s. Add :ro to the mount, hide its large parts with volumes, or raise the limit, as with `copy-max: %dGiB` in x-raftlab",
+	return fmt.Errorf("each run would copy %s, because a service can write to it; it has at least %s, and the limit for all copied directories "+
+		"is %s. Add :ro to the mount, hide its large parts with volumes, or raise the limit, as with `copy-max: %dGiB` in x-raftlab",
 		f.Path, units.BytesSize(float64(f.Size)), units.BytesSize(float64(limit)), enoughGiB)
 }
 

@@ -31,7 +31,7 @@ func (p Paths) OnEngine(name string) (string, error) {
 		}
 	}
 	if p[nearest] == "" {
-		return "", fmt.Errorf("the lab runs in a container, and the engine cannot see its %s; put it in a volume or a mounted folder", name)
+		return "", fmt.Errorf("the lab runs in a container, and the Docker daemon can't see its %s; put it in a volume or a bind mount", name)
 	}
 	return filepath.Join(p[nearest], strings.TrimPrefix(name, nearest)), nil
 }
@@ -60,7 +60,7 @@ func ExplainUnseen(failed error, said string, files ...string) error {
 		for _, file := range files {
 			_, err := os.Stat(file)
 			if err == nil && strings.Contains(line, file) && strings.Contains(strings.ToLower(line), "no such file") {
-				return fmt.Errorf("the command of Docker cannot see %s; Docker from snap has a /tmp of its own, so %s: %w",
+				return fmt.Errorf("the docker CLI can't see %s; Docker's snap package has a private /tmp, so %s: %w",
 					file, SnapAdvice, failed)
 			}
 		}
@@ -69,4 +69,4 @@ func ExplainUnseen(failed error, said string, files ...string) error {
 }
 
 // SnapAdvice follows from the interface `home`, which excludes hidden files: https://snapcraft.io/docs/home-interface
-const SnapAdvice = "keep the project in your home, and set TMPDIR to a folder there that is not hidden"
+const SnapAdvice = "keep the project in your home directory, and point TMPDIR at a non-hidden directory there"

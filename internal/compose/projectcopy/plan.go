@@ -43,13 +43,13 @@ func Replaced(project *types.Project, kept ...string) (limits []string) {
 		onDevice := volume.DriverOpts["device"] != "" && volume.DriverOpts["type"] != "tmpfs" && BoundDir(volume) == ""
 		isOutside := bool(volume.External) || hasPlugin || onDevice
 		if isOutside && !slices.Contains(kept, name) {
-			limits = append(limits, fmt.Sprintf("the copy had a new, empty volume in place of the external volume %s", name))
+			limits = append(limits, fmt.Sprintf("the copy had a new, empty volume instead of the external volume %s", name))
 		}
 	}
 
 	for _, name := range used.NetworkNames() {
 		if IsForeign(used.Networks[name]) {
-			limits = append(limits, fmt.Sprintf("the copy had a network of its own in place of the external network %s", name))
+			limits = append(limits, fmt.Sprintf("the copy had its own network instead of the external network %s", name))
 		}
 	}
 	return limits

@@ -62,7 +62,7 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 	const profile = "give the service a profile, which leaves it out"
 	switch mode := config.NetworkMode; {
 	case mode == "host":
-		return "uses the network of the host", "remove network_mode, and reach the other services by their names"
+		return "uses the host network", "remove network_mode, and reach the other services by their names"
 	case foreign(mode):
 		return "uses the network of a container outside the project", "write network_mode: service:NAME"
 	case !strings.Contains(mode, ":") && !slices.Contains([]string{"", "none", "bridge", "default"}, mode):
@@ -72,13 +72,13 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 	case foreign(config.Pid) || foreign(config.Ipc):
 		return "shares the processes or the memory of a container outside the project", "write service:NAME in pid and ipc"
 	case config.UseAPISocket:
-		return "uses the socket of the engine", profile
+		return "uses the Docker socket", profile
 	}
 
 	for _, device := range config.Devices {
 		mayWrite := device.Permissions == "" || strings.Contains(device.Permissions, "w")
 		if mayWrite && strings.HasPrefix(device.Source, "/") && !statelessDevice.MatchString(device.Source) {
-			return "can write to the device " + device.Source, "use a volume in its place, or " + profile
+			return "can write to the device " + device.Source, "use a volume instead, or " + profile
 		}
 	}
 

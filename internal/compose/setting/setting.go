@@ -29,7 +29,7 @@ func Parse(text string) (string, error) {
 		return "", fmt.Errorf("the setting %q cannot contain a quote or #; spaces separate its words", text)
 	case len(arguments) > 0 && !argument.MatchString(arguments[0]):
 		return "", fmt.Errorf("%q is neither a variable such as SYNC=always nor an argument such as --batch-size=10; "+
-			"in a list of YAML, quote a setting that has a comma", arguments[0])
+			"in a YAML list, quote any setting that contains a comma", arguments[0])
 	}
 	return strings.Join(words, " "), nil
 }

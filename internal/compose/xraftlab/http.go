@@ -26,31 +26,31 @@ var HTTP = []HTTPField{
 	{Field{"get", "Reads `{key}`. Required.", "GET /kv/{key}"}, Request},
 	{Field{"put", "Writes `{value}` to `{key}`. Required.", `POST /set {"key":"{key}","value":"{value}"}`}, Request},
 	{Field{"delete", "Deletes `{key}`.", "DELETE /kv/{key}"}, Request},
-	{Field{"cas", "Writes `{value}` if `{key}` has `{expect}`. `If-Match` means a put with the ETag of the old value.",
+	{Field{"cas", "Writes `{value}` if `{key}` holds `{expect}`. `If-Match` means a put with the ETag of the old value.",
 		"PUT /kv/{key}?expect={expect} {value}"}, Request},
 	{Field{"value", "The value in the reply to a get. By default, it is the whole body.", "data.value"}, Path},
 
 	{Field{"encoding", "`base64` if the value in that reply is encoded.", "base64"}, Text},
 
 	{Field{"confirmed", "The write is committed. A 2xx other than 202 with an empty body needs no line.", `200 "ok":true`}, Replies},
-	{Field{"missing", "The key does not exist. A 2xx applies only to a get, and without a text means an empty body.", "404"}, Replies},
-	{Field{"mismatch", "The cas has found another value. With `If-Match`, the default is 412.", "409"}, Replies},
-	{Field{"not-executed", "The request has had no effect, and never will.", "[307, 503 no leader]"}, Replies},
+	{Field{"missing", "The key does not exist. A 2xx applies only to a get, and without body text it means an empty body.", "404"}, Replies},
+	{Field{"mismatch", "The cas found a different value. With `If-Match`, the default is 412.", "409"}, Replies},
+	{Field{"not-executed", "The request had no effect and never will.", "[307, 503 no leader]"}, Replies},
 	{Field{"unknown", "The request may or may not take effect. Needed only if the lab asks about such a reply.", "200 timeout"}, Replies},
 
 	{Field{"status", "Returns what a node knows about itself. Needs `role` and `term`.", "GET /status"}, Request},
-	{Field{"status-port", "The port of the status, if it is not the one for clients; or one for each node, as in `n1=9001,n2=9002`.", "9000"}, Text},
+	{Field{"status-port", "The status port, if it differs from the client port; or one per node, as in `n1=9001,n2=9002`.", "9000"}, Text},
 	{Field{"role", "`leader`, `follower`, `candidate` or `learner`, also as in `StateLeader`; or `true` for the leader.", "raft.state"}, Path},
-	{Field{"roles", "What the status has for each role, such as a number; separate several by commas.", "{follower: 0, candidate: 1, leader: 2}"}, Pairs},
+	{Field{"roles", "How the status encodes each role, such as a number; separate several values with commas.", "{follower: 0, candidate: 1, leader: 2}"}, Pairs},
 	{Field{"term", "The term.", "raft.term"}, Path},
 	{Field{"commit", "The commit index.", "commitIndex"}, Path},
 	{Field{"applied", "The index of the last applied entry.", "lastApplied"}, Path},
 	{Field{"hash", "A hash of the node's data at exactly the index `applied`.", "hash"}, Path},
 	{Field{"snapshot", "The index of the latest snapshot.", "snapshot.index"}, Path},
-	{Field{"last-index", "The index of the last entry of the log.", "log.last"}, Path},
+	{Field{"last-index", "The index of the last log entry.", "log.last"}, Path},
 	{Field{"vote", "Raft's `votedFor`.", "votedFor"}, Path},
 
-	{Field{"add", "Adds a node as a voter. Needs `member`. A list of requests is sent in its order.", `POST /join {"id":"{name}","addr":"{host}:7000"}`}, Requests},
+	{Field{"add", "Adds a node as a voter. Needs `member`. A list of requests is sent in order.", `POST /join {"id":"{name}","addr":"{host}:7000"}`}, Requests},
 	{Field{"remove", "Removes a node. Needs `add`.", "DELETE /members/{name}"}, Requests},
 	{Field{"member", "Lists the members. Without `voter`, it asks about one node, and succeeds only for a voter.", "GET /members"}, Request},
 	{Field{"voter", "Selects something in the reply to `member` only if the node is a voter.",
@@ -58,8 +58,8 @@ var HTTP = []HTTPField{
 	{Field{"learner", "Makes a node a learner. Needs `add`.", "PUT /learners/{name}"}, Requests},
 	{Field{"transfer", "Makes a node the leader.", "POST /leader?to={name}"}, Request},
 
-	{Field{"headers", "Are sent with each request, and may have `{id}` and `{client}`.", `{X-Client-ID: "{client}", X-Request-ID: "{id}"}`}, Pairs},
-	{Field{"token", "Is sent with each request, as `Authorization: Bearer TOKEN`.", "${DB_TOKEN}"}, Secret},
+	{Field{"headers", "Sent with every request; may contain `{id}` and `{client}`.", `{X-Client-ID: "{client}", X-Request-ID: "{id}"}`}, Pairs},
+	{Field{"token", "Sent with every request, as `Authorization: Bearer TOKEN`.", "${DB_TOKEN}"}, Secret},
 }
 
 // HTTPNames returns the names in HTTP.

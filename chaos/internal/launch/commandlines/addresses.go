@@ -79,7 +79,7 @@ func (c *Cluster) separateHosts() {
 	for i, n := range c.nodes {
 		c.findPorts(i)
 		if len(n.ports) == 0 {
-			c.doubt("the command lines show no port for clients; write it into the field port, such as n1=8001,n2=8002,n3=8003")
+			c.doubt("found no client port in the command lines; set port in x-raftlab, such as n1=8001,n2=8002,n3=8003")
 		}
 	}
 
@@ -88,7 +88,7 @@ func (c *Cluster) separateHosts() {
 			for i := range words {
 				words[i] = address.ReplaceAllStringFunc(words[i], func(text string) string { return c.withHost(n, text) })
 				if loopback.MatchString(words[i]) {
-					c.doubt("%s is on loopback, where no other node is; write n1, n2 and so on as hosts", words[i])
+					c.doubt("%s is a loopback address, which can't reach other nodes; use n1, n2 and so on as host names", words[i])
 				}
 			}
 		}

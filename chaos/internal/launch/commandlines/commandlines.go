@@ -53,10 +53,10 @@ func Read(dir string, lines []string) (*Cluster, error) {
 
 		found, err := build.ImportDir(filepath.Join(dir, pkg), 0)
 		if err != nil || !found.IsCommand() {
-			return nil, fmt.Errorf("%q must begin with the folder of a main package, such as ./cmd/server, but %s is none", line, pkg)
+			return nil, fmt.Errorf("%q must start with the directory of a main package, such as ./cmd/server, but %s is not one", line, pkg)
 		}
 		if i > 0 && pkg != c.Package {
-			return nil, fmt.Errorf("all nodes must run one package, and not both %s and %s", c.Package, pkg)
+			return nil, fmt.Errorf("all nodes must run the same package, but got %s and %s", c.Package, pkg)
 		}
 
 		c.Package = pkg
@@ -65,7 +65,7 @@ func Read(dir string, lines []string) (*Cluster, error) {
 	}
 
 	if len(lines) == 1 {
-		c.doubt("one line gives one node; for a cluster, delete this file, and repeat --command for each node")
+		c.doubt("one --command defines one node; for a cluster, delete this file and repeat --command for each node")
 	}
 	c.separateHosts()
 	return c, nil
@@ -76,7 +76,7 @@ func (n *node) parse(line string) (pkg string, err error) {
 	var words []string
 	for word, err := range syntax.NewParser().WordsSeq(strings.NewReader(line)) {
 		if err != nil {
-			return "", fmt.Errorf("%w; no shell runs the line, so write only variables, the package and its arguments", err)
+			return "", fmt.Errorf("%w; the line isn't run by a shell, so use only environment variables, the package and its arguments", err)
 		}
 		fields, err := expand.Fields(&expand.Config{NoUnset: true, ProcSubst: refuseProcess}, word)
 		if err != nil {
@@ -96,9 +96,9 @@ func (n *node) parse(line string) (pkg string, err error) {
 	case len(words) == 0:
 		return "", errors.New("the line names no package")
 	case strings.HasPrefix(words[0], "-"):
-		return "", fmt.Errorf("the package must come before %s; leave out the flags of go run", words[0])
+		return "", fmt.Errorf("the package must come before %s; omit go run's flags", words[0])
 	case path.IsAbs(words[0]):
-		return "", errors.New("the package must be relative to the folder of the project, such as ./cmd/server")
+		return "", errors.New("the package must be relative to the project directory, such as ./cmd/server")
 	}
 
 	n.args = words[1:]
@@ -113,7 +113,7 @@ func (n *node) parse(line string) (pkg string, err error) {
 }
 
 func refuseProcess(*syntax.ProcSubst) (string, error) {
-	return "", errors.New("no shell runs the line, so name a file in place of a process substitution")
+	return "", errors.New("the line isn't run by a shell, so use a file instead of process substitution")
 }
 
 // settingsFiles has the endings of the files that a node only reads. Any other file may be data of an earlier cluster.
@@ -126,7 +126,7 @@ func (c *Cluster) mountPaths(dir string, n *node) {
 		volume := volumeFor(value)
 		if volume != "" && !slices.Contains(n.volumes, volume) {
 			n.volumes = append(n.volumes, volume)
-			c.doubt("%s is an empty volume, because a line names %s; correct this in volumes if it is no directory for data", volume, value)
+			c.doubt("%s is an empty volume, because a command line mentions %s; edit volumes if that isn't a data directory", volume, value)
 		}
 		if !filepath.IsLocal(value) || !slices.Contains(settingsFiles, path.Ext(value)) {
 			continue
@@ -137,9 +137,9 @@ func (c *Cluster) mountPaths(dir string, n *node) {
 			continue
 		}
 		n.volumes = append(n.volumes, "./"+path.Clean(value)+":"+path.Join(WorkDir, value)+":ro")
-		c.doubt("%s is mounted read-only; delete it from volumes if a node writes it", value)
+		c.doubt("%s is mounted read-only; delete it from volumes if a node writes to it", value)
 		if loopback.Match(text) {
-			c.doubt("%s has addresses on loopback; write n1, n2 and so on as their hosts", value)
+			c.doubt("%s contains loopback addresses; use n1, n2 and so on as host names", value)
 		}
 	}
 }

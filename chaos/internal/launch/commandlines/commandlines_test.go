@@ -47,7 +47,7 @@ func TestTheFileKeepsTextAsTextAndMountsWhatTheLineNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := fmt.Sprint(c.ComposeFile(), c.Doubts)
-	for _, want := range []string{`"a: $$b #c"`, `["/data","./kv.yml:/data/kv.yml:ro","/tmp/kv","/var/kv"]`, "read-only", "kv.yml has addresses on loopback"} {
+	for _, want := range []string{`"a: $$b #c"`, `["/data","./kv.yml:/data/kv.yml:ro","/tmp/kv","/var/kv"]`, "read-only", "kv.yml contains loopback addresses"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s\nlacks %s", got, want)
 		}

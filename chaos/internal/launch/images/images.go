@@ -119,7 +119,7 @@ func (d docker) get(ctx context.Context, name string) (image Image, err error) {
 	}
 
 	if image.Architecture != "amd64" {
-		return image, fmt.Errorf("%s is for %s, but virtual time runs only programs for amd64; use containers", name, image.Architecture)
+		return image, fmt.Errorf("%s is for %s, but virtual time only runs amd64 binaries; use containers", name, image.Architecture)
 	}
 	image.Root, err = d.unpacked(ctx, image.ID)
 	return image, err

@@ -32,7 +32,7 @@ func (n *node) address() (fixed netip.Addr) {
 		}
 		switch address, err := netip.ParseAddr(network.Ipv4Address); {
 		case err != nil || !address.Is4() || !address.IsGlobalUnicast():
-			n.refuse("ipv4_address %q is no address of IPv4 for a network", network.Ipv4Address)
+			n.refuse("ipv4_address %q is not a valid IPv4 host address", network.Ipv4Address)
 		case fixed.IsValid():
 			n.refuse("it has ipv4_address in two networks, but in virtual time each service has one address")
 		default:

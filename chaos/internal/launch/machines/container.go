@@ -134,7 +134,7 @@ func (n *node) restart() (r machine.Restart) {
 		r.OnFailure = true
 	case "", "no", "none":
 	default:
-		n.refuse("the restart policy %q is not known", condition)
+		n.refuse("unknown restart policy %q", condition)
 	}
 	return r
 }

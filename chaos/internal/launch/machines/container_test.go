@@ -98,8 +98,8 @@ func TestWhatAnImageCannotHaveInVirtualTimeIsAnObstacle(t *testing.T) {
 	for service, want := range map[string]string{
 		"user: nobody":                                  "user: unable to find user nobody",
 		"entrypoint: ['']":                              "has a command",
-		"stop_signal: SIGNONE":                          "is not known",
-		"volumes: ['/proc:/host:ro']":                   "shows your machine",
+		"stop_signal: SIGNONE":                          "unknown stop signal",
+		"volumes: ['/proc:/host:ro']":                   "exposes the host",
 		"volumes: ['/dev/null:/null']":                  "neither a file nor a directory",
 		"configs: [lost]":                               "no such file",
 		"networks: {default: {ipv4_address: 10.1.0.2}}": "the ipv4_address of n0",

@@ -45,12 +45,12 @@ var treatments = table(map[treatment]string{
 		cgroup cgroup_parent ipc pid isolation runtime platform build.platforms dockerfile
 		dns dns_opt dns_search domainname mac_address
 		networks.driver_opts networks.interface_name networks.mac_address networks.use_service_name_alias`,
-	{refused, "each service has one address of IPv4"}:                   "networks.ipv6_address networks.link_local_ips",
+	{refused, "each service has one IPv4 address"}:                      "networks.ipv6_address networks.link_local_ips",
 	{refused, "a service reaches only the other services"}:              "external_links",
 	{refused, "each service has its own address and its own host name"}: "network_mode net uts",
 	{refused, "name each volume in `volumes`"}:                          "volumes_from volume_driver",
 	{refused, "only the command of the service runs"}:                   "pre_start post_start provider models",
-	{refused, "a service has no devices, and no engine of containers"}:  "devices gpus use_api_socket",
+	{refused, "a service has no devices and no Docker daemon"}:          "devices gpus use_api_socket",
 })
 
 func table(groups map[treatment]string) map[string]treatment {

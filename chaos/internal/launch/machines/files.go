@@ -78,7 +78,7 @@ func (n *node) addObject(m *machine.Machine, field, dir string, use types.FileRe
 func (n *node) checkVolume(v types.ServiceVolumeConfig) error {
 	switch volume := n.project.Volumes[v.Source]; {
 	case strings.Index(v.Target, ":/") == 1 || strings.Index(v.Source, ":/") == 1: // isWindowsDrive in format/volume.go of compose-go
-		return fmt.Errorf("the volume %s is read as a path on a drive of Windows; give it a name of two letters or more",
+		return fmt.Errorf("the volume %s is read as a Windows drive path; give it a name of two letters or more",
 			cmp.Or(v.Source, v.Target))
 	case v.Type == types.VolumeTypeVolume && (bool(volume.External) || len(volume.DriverOpts) > 0):
 		return fmt.Errorf("the volume %s is external or has driver_opts, but virtual time has only new, empty volumes", v.Source)

@@ -92,7 +92,7 @@ func Read(project *types.Project, o Options) Result {
 	r.compare(nodes)
 	r.checkAddresses(result.Machines)
 	if len(result.LeftOut) > 0 {
-		r.limit("virtual time left out the services that are no nodes: %s", strings.Join(result.LeftOut, ", "))
+		r.limit("virtual time left out the services that aren't nodes: %s", strings.Join(result.LeftOut, ", "))
 	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
@@ -303,7 +303,7 @@ func (n *node) port(container string) int {
 		return ports[0]
 	}
 	if len(ports) > 1 || n.pkg != "" {
-		n.refuse("it has no port or several, so name the one for clients with --port")
+		n.refuse("it has no port or several, so select the client port with --port")
 	}
 	return 0
 }
@@ -318,9 +318,9 @@ func (n *node) order(m *machine.Machine) {
 		case isNode && dependency.Condition == types.ServiceConditionCompletedSuccessfully:
 			m.AfterSuccess = append(m.AfterSuccess, Containers(other)...)
 		case dependency.Condition == types.ServiceConditionCompletedSuccessfully:
-			n.refuse("depends_on awaits the end of %s, but virtual time runs only the nodes; mount its result instead", name)
+			n.refuse("depends_on waits for %s to complete, but virtual time runs only the nodes; mount its result instead", name)
 		case !isNode && dependency.Condition == types.ServiceConditionHealthy && dependency.Required:
-			n.refuse("depends_on awaits the health of %s, but virtual time runs only the nodes; remove the condition", name)
+			n.refuse("depends_on waits for %s to be healthy, but virtual time runs only the nodes; remove the condition", name)
 		case !isNode:
 			n.limit("the nodes began without %s, although depends_on names it", name)
 		case dependency.Condition == types.ServiceConditionHealthy:

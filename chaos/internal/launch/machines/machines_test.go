@@ -231,7 +231,7 @@ func TestWhatTheRunLacksIsALimit(t *testing.T) {
     depends_on: [jaeger], healthcheck: {test: x}}
   jaeger: {image: jaeger, tmpfs: /tmp}`)
 	all := strings.Join(r.Limits, "\n") + "\n"
-	for _, want := range []string{"no nodes: jaeger\n", "began without jaeger", ": deploy.resources, restart\n",
+	for _, want := range []string{"aren't nodes: jaeger\n", "began without jaeger", ": deploy.resources, restart\n",
 		"the image x", "healthcheck"} {
 		if !strings.Contains(all, want) || len(r.Obstacles) > 0 {
 			t.Errorf("the limits lack %q, or there are the obstacles %q:\n%s", want, r.Obstacles, all)
@@ -264,8 +264,8 @@ func TestWhatWouldMakeItAnotherSystemIsAnObstacle(t *testing.T) {
 		"image: x, volumes: ['shared:/conf:ro']":                                   "can write its volume shared",
 		"image: x, scale: 2, volumes: ['own:/data']":                               "can write its volume own",
 		"image: x, volumes: ['outer:/data']":                                       "external",
-		"image: x, depends_on: {job: {condition: service_completed_successfully}}": "awaits the end of job",
-		"image: x, depends_on: {job: {condition: service_healthy}}":                "awaits the health of job",
+		"image: x, depends_on: {job: {condition: service_completed_successfully}}": "waits for job to complete",
+		"image: x, depends_on: {job: {condition: service_healthy}}":                "waits for job to be healthy",
 		"build: {context: ., target: test}":                                        "Dockerfile: it has no stage test",
 	} {
 		r := read(t, "  n0: {image: x, command: mydb}\n  n1: {"+service+"}\n  job: {image: job, volumes: ['shared:/out']}\n"+

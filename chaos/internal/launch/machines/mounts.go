@@ -71,7 +71,7 @@ func object(field, dir string, use types.FileReferenceConfig, o types.FileObject
 	}
 	switch {
 	case bool(o.External) || o.Driver+o.TemplateDriver != "":
-		return m, fmt.Errorf("%s: only the engine has %s; give it a file", field, use.Source)
+		return m, fmt.Errorf("%s: only the Docker daemon has %s; give it a file", field, use.Source)
 	case o.File == "": // the loader has put the value of a variable into Content
 		m.Kind = machine.Text
 		m.Content = []byte(o.Content)
@@ -106,7 +106,7 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (machine.Mo
 		case !info.IsDir() && !info.Mode().IsRegular():
 			return m, fmt.Errorf("%s is neither a file nor a directory, and virtual time cannot reach your machine", v.Source)
 		case kernelFiles(v.Source):
-			return m, fmt.Errorf("%s shows your machine, which virtual time cannot reach", v.Source)
+			return m, fmt.Errorf("%s exposes the host, which virtual time cannot reach", v.Source)
 		case v.ReadOnly && !n.anyWrites(v.Source):
 			m.Kind = machine.Bound
 			m.Source = v.Source

@@ -115,9 +115,9 @@ func (s *Survey) ask(ctx context.Context, p Project, c *container) error {
 		case undeclaredSuccess.MatchString(r.Error) && r.Exchange != nil:
 			c.answer = answer{role: writer, port: port, client: client}
 		case strings.HasPrefix(r.Error, linearizability.NothingSent) && c.hasPort(), r.Error == "unknown function":
-			return errors.New("the client program does not execute a put: " + r.Error)
+			return errors.New("the client program can't execute a put: " + r.Error)
 		case c.hasPort() && wrongRequest.MatchString(r.Error):
-			return errors.New("the store does not execute the put: " + r.Error)
+			return errors.New("the store rejects the put: " + r.Error)
 		default:
 			c.why = fmt.Sprintf("%.200s", humanize.OneLine(errors.New(cmp.Or(r.Error, "the outcome was "+string(r.Outcome)))))
 			continue

@@ -38,17 +38,17 @@ func (r Result) Corrections() (lines []string) {
 func (c *container) describe() string {
 	switch {
 	case c.ended:
-		return fmt.Sprintf("has ended with code %d", c.exit)
+		return fmt.Sprintf("exited with code %d", c.exit)
 	case c.role == writer:
-		return fmt.Sprintf("takes writes on port %d", c.port)
+		return fmt.Sprintf("accepts writes on port %d", c.port)
 	case c.role == replica:
 		return fmt.Sprintf("is a read-only replica on port %d", c.port)
 	case len(c.listens) == 0:
-		return "listens on no port"
+		return "isn't listening on any port"
 	case c.why == "":
 		return fmt.Sprintf("listens on %v", c.listens)
 	}
-	return fmt.Sprintf("listens on %v, but takes no write (%s)", c.listens, c.why)
+	return fmt.Sprintf("listens on %v, but rejects writes (%s)", c.listens, c.why)
 }
 
 func (s *Survey) conclude() Result {
@@ -82,7 +82,7 @@ func (s *Survey) conclude() Result {
 	if r.FailsOver == "" && slices.ContainsFunc(nodes, func(c *container) bool { return c.role == replica }) {
 		assumed := map[bool]string{true: "none does; if one does, delete no-failover",
 			false: "one does; if none does, add no-failover: \"true\""}
-		r.Unsure = append(r.Unsure, "only a fault shows whether a replica takes over from the primary; the lab assumes that "+
+		r.Unsure = append(r.Unsure, "only a fault can show whether a replica takes over from the primary; the lab assumes that "+
 			assumed[s.NoFailover])
 	}
 	return r
@@ -105,27 +105,27 @@ func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
 	case c == origin:
 		return true, is, ""
 	case c.shares:
-		return true, is + ", and has the data of " + origin.name, ""
+		return true, is + ", and replicates " + origin.name, ""
 	case c.separate && c.node:
-		return true, "", is + ", but lacks a key that was written to " + origin.name +
+		return true, "", is + ", but is missing a key that was written to " + origin.name +
 			"; if it is a separate database, delete it from nodes"
 	case c.separate:
-		return false, is + ", but is a separate database: it lacks a key that was written to " + origin.name, ""
+		return false, is + ", but is a separate database: it is missing a key that was written to " + origin.name, ""
 	case c.role == replica && (c.node || !several):
 		return true, is, ""
 	case c.role == replica:
-		return false, "", is + ", but init does not know of which database; if it copies " + origin.name + ", add it to nodes"
+		return false, "", is + ", but init can't tell of which database; if it replicates " + origin.name + ", add it to nodes"
 	case c.node && c.ended:
 		return false, is + ", so it is a job", ""
 	case c.node && (c.hasPort() || c.role == writer):
-		return true, "", is + "; init cannot tell whether it has the data of " + origin.name + ", and keeps it among the nodes"
+		return true, "", is + "; init can't tell whether it replicates " + origin.name + ", and keeps it in nodes"
 	case c.node:
 		return false, "", fmt.Sprintf("%s even after %v, so a run cannot use it; if it is a node, check its log and its port",
 			is, s.Patience)
 	case c.asked && len(c.listens) > 0:
 		return false, "", is + "; if it is a node, add it to nodes"
 	case slices.ContainsFunc(s.containers, func(n *container) bool { return n.node && slices.Contains(c.listens, n.port) }):
-		return false, "", is + " like a node, but may be a proxy or hold other data, so init has not written to it; " +
+		return false, "", is + " like a node, but may be a proxy or hold other data, so init didn't write to it; " +
 			"if it is a node, add it to nodes"
 	}
 	return false, "", ""

@@ -42,7 +42,7 @@ func (r Result) Correct(path string) error {
 	}
 	at := marked.FindSubmatchIndex(text)
 	if at == nil {
-		return errors.New(path + " has changed while init asked the project; run raftlab init again")
+		return errors.New(path + " changed while init was probing the project; run raftlab init again")
 	}
 
 	end := "\n"
@@ -98,7 +98,7 @@ func AddField(path, line string) error {
 	}
 	at := firstField.FindSubmatchIndex(text)
 	if at == nil {
-		return errors.New(path + " has no section with one field in each line")
+		return errors.New(path + " has no x-raftlab section in block style (one field per line)")
 	}
 
 	end, indent := text[at[2]:at[3]], text[at[4]:at[5]]

@@ -99,8 +99,8 @@ func (s *Survey) Ask(ctx context.Context, p Project, copied bool) (Result, error
 		switch {
 		case over && s.origin() == nil:
 			return Result{}, fmt.Errorf("no node accepted a write within %v: "+
-				"either the system has not started (see nodes/*/log in the directory of the run), "+
-				"or the client program does not fit it: %s", s.Patience, waits)
+				"either the system didn't start (see nodes/*/log in the run directory), "+
+				"or the client program doesn't match it: %s", s.Patience, waits)
 		case over, waits == "" && (time.Since(formed) >= settle || !slices.ContainsFunc(s.containers, (*container).open)):
 			return s.conclude(), nil
 		}
@@ -116,7 +116,7 @@ func (s *Survey) Ask(ctx context.Context, p Project, copied bool) (Result, error
 // Waits says what Ask waits for. Another goroutine may call it.
 func (s *Survey) Waits(context.Context) string {
 	waits, _ := s.waits.Load().(string)
-	return cmp.Or(waits, "init asks the containers for their ports and roles")
+	return cmp.Or(waits, "probing the containers for their ports and roles")
 }
 
 func (s *Survey) enlist(p Project, copied bool) {
@@ -193,11 +193,11 @@ func (s *Survey) stopped(copied bool) error {
 	for _, c := range s.containers {
 		finishedJob := c.exit == 0 && copied
 		if c.node && c.ended && !finishedJob {
-			return fmt.Errorf("%s has ended with code %d", c.name, c.exit)
+			return fmt.Errorf("%s exited with code %d", c.name, c.exit)
 		}
 	}
 	if !slices.ContainsFunc(s.containers, func(c *container) bool { return c.node && !c.ended }) {
-		return errors.New("no node runs")
+		return errors.New("no node is running")
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Command client is a client for raftlab, for a store with gRPC, net/rpc, RESP or a protocol of its own. Fill in connect, get and put with
-// the library of your store, and switch off its retries. `raftlab help client` explains the rest.
+// Command client is a raftlab client for a store that speaks gRPC, net/rpc, RESP or its own protocol. Implement connect, get and put with
+// your store's client library, and disable its retries. `raftlab help client` explains the rest.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// connection is the type that your library has for a connection to one node.
+// connection is your library's type for a connection to one node.
 // grpc: For gRPC, it is *grpc.ClientConn.
 // net/rpc: For net/rpc, it is *rpc.Client.
 // resp: For go-redis, it is *redis.Client.
@@ -41,7 +41,7 @@ func get(ctx context.Context, c connection, op operation) (string, error) {
 	return "", errorOf(nil, "fill in the function get of the client")
 }
 
-// put returns nil only if the write is committed. If your store wants to know its client, use op.Unique with the sequence number 1.
+// put returns nil only if the write is committed. If your store needs a client ID, use op.Unique with sequence number 1.
 func put(ctx context.Context, c connection, op operation) error {
 	// grpc: reply, err := pb.NewKVClient(c).Put(ctx, &pb.PutRequest{Key: op.Key, Value: op.Value})
 	// grpc: return errorOf(err, reply.GetError())
@@ -77,12 +77,12 @@ func command(ctx context.Context, c connection, op operation) error {
 	return errNoFunction
 }
 
-// del deletes op.Key. Add delete to the field functions of x-raftlab.
+// del deletes op.Key. Add delete to functions in x-raftlab.
 func del(ctx context.Context, c connection, op operation) error {
 	return errNoFunction
 }
 
-// cas writes op.Value if op.Key holds op.Expect, in one atomic step. Add cas to the field functions of x-raftlab.
+// cas atomically writes op.Value if op.Key holds op.Expect. Add cas to functions in x-raftlab.
 func cas(ctx context.Context, c connection, op operation) (swapped bool, err error) {
 	return false, errNoFunction
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A client for raftlab, for a store with gRPC, RESP or a protocol of its own. Fill in connect, get and put with the library of your store,
-and switch off its retries. `raftlab help client` explains the rest."""
+"""A raftlab client for a store that speaks gRPC, RESP or its own protocol. Implement connect, get and put with your store's client library,
+and disable its retries. `raftlab help client` explains the rest."""
 
 
 def connect(host, port):
-    """Returns a connection to one node, which has the method close."""
+    """Returns a connection to one node. It must have a close method."""
     # grpc: return grpc.insecure_channel(f"{host}:{port}")
     # resp: return redis.Redis(host, port, decode_responses=True, retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0))
     raise NotImplementedError("fill in the function connect of the client")
@@ -41,7 +41,7 @@ def status(connection, timeout):
 
 
 def command(connection, name, other, timeout):
-    """Returns when the command is done. List yours in x-raftlab, as in client-commands: add,remove,member. These three, learner and
+    """Runs an admin command and waits for it. List yours in x-raftlab, as in client-commands: add,remove,member. These three, learner and
     transfer concern the other node. The command member raises an error unless that node is a voter."""
     # grpc: if name == "remove": return kv_pb2_grpc.KVStub(connection).Remove(kv_pb2.RemoveRequest(id=other), timeout=timeout)
     # resp: if name == "remove": return connection.execute_command("REMOVE", other)
@@ -49,12 +49,12 @@ def command(connection, name, other, timeout):
 
 
 def delete(connection, key, timeout):
-    """Deletes the key. Add delete to the field functions of x-raftlab."""
+    """Deletes the key. Add delete to functions in x-raftlab."""
     raise NotImplementedError("unknown function")
 
 
 def cas(connection, key, expect, value, timeout):
-    """Writes the value if the key holds `expect`, in one atomic step, and returns whether it has. Add cas to the field functions."""
+    """Atomically writes the value if the key holds `expect`, and returns whether it did. Add cas to functions in x-raftlab."""
     raise NotImplementedError("unknown function")
 
 
