@@ -19,7 +19,7 @@ func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"--nodes needs a cluster":            {"--system", dir, "--nodes", "api"},
-		"has neither a leader":               {"--system", dir, "kill-leader"},
+		"has no leader":                      {"--system", dir, "kill-leader"},
 		"not in the project; did you mean a": {"--system", dir + ":typo"},
 	} {
 		if got := call(t, append([]string{"run", "--dry-run"}, args...)...); got.code != verdict.ExitUsage ||

@@ -154,7 +154,7 @@ func TestCleanFailsIfItCannotReachTheProjectOfAManualFault(t *testing.T) {
 	out := t.TempDir()
 	journal := noteFault(t, "docker", fault.Partition, "n1", out, "by-hand", "demo.jsonl")
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "clean", "--out", out)
-	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "demo: 1 fault not healed: docker: no Docker engine answered") {
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "demo: 1 fault not healed: docker: no Docker daemon responded") {
 		t.Errorf("raftlab clean without Docker: exit code %d, want %d and an error that names the project:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
 	wantOpen(t, journal, 1)
@@ -208,13 +208,13 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"--project shop", "it neither publishes nor exposes a port; select the port for clients with --port; if web is not a node, list the nodes with --nodes", verdict.ExitUsage},
+		{"--project shop", "it neither publishes nor exposes a port; select the client port with --port; if web is not a node, list the nodes with --nodes", verdict.ExitUsage},
 		{"--project shop --nodes db1,db1,db2", "--nodes db1,db1,db2 names db1 twice", verdict.ExitUsage},
-		{"--project shop --nodes db1,db2 --port 9999", "db1: invalid option: --port 9999 is none of its ports [7000]", verdict.ExitUsage},
+		{"--project shop --nodes db1,db2 --port 9999", "db1: invalid option: --port 9999 is not one of its ports [7000]", verdict.ExitUsage},
 		{"--project shop --nodes db1,db9", `service "db9" is not in the compose project shop`, verdict.ExitUsage},
 		{"--project shp", `the compose project "shp" has no containers`, verdict.ExitUsage},
 		{"--project busy", fmt.Sprintf("another run is using these nodes: run other-run is active (process %d); wait for it to finish\n", os.Getpid()), verdict.ExitEnvironment},
-		{"--project cut", "faults by hand are still in force in the project cut; end them first: raftlab fault heal --project cut", verdict.ExitEnvironment},
+		{"--project cut", "manually injected faults are still active in the project cut; heal them first: raftlab fault heal --project cut", verdict.ExitEnvironment},
 	} {
 		out := t.TempDir()
 		got := invoke(t, docker, append([]string{"run", "kill-leader", "--client", "cat", "--out", out}, strings.Fields(c.args)...)...)

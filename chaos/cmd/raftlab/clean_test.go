@@ -63,7 +63,7 @@ func TestCleanLeavesFaultsOpenIfDockerDoesNotAnswer(t *testing.T) {
 		t.Errorf("raftlab clean without Docker: exit code %d, want %d and a message about the open fault; stderr: %q", got.code, verdict.ExitEnvironment, got.stderr)
 	}
 	for _, want := range []string{
-		"fault #2 pause leader on n3 (docker) was not healed by the run; Docker does not answer; start Docker and run raftlab clean again",
+		"fault #2 pause leader on n3 (docker) was not healed by the run; Docker is not responding; start Docker and run raftlab clean again",
 		"fault #2 pause leader on n3 (process) was not healed by the run; its nodes no longer exist",
 	} {
 		if !strings.Contains(got.stdout, want) {

@@ -43,7 +43,7 @@ func TestOnAMacWithoutDockerTheLabDoesNotChooseLocalProcesses(t *testing.T) {
 		got := call(t, command)
 		said := got.stdout + got.stderr
 		advises := regexp.MustCompile(`using local processes|only as|--backend process|modprobe`).MatchString(said)
-		if got.code != verdict.ExitEnvironment || advises || !strings.Contains(said, "no Docker engine") {
+		if got.code != verdict.ExitEnvironment || advises || !strings.Contains(said, "no Docker daemon") {
 			t.Errorf("raftlab %s: exit code %d, want 3 and the error of Docker:\n%s", command, got.code, said)
 		}
 	}

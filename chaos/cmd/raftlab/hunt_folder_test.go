@@ -60,7 +60,7 @@ func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
 		"etcd":              "use --system etcd",
 		"compose.yaml":      "use -f compose.yaml",
 		"a:b":               "has a colon or a comma",
-		"empty":             "the folder ./empty has no compose file",
+		"empty":             "the directory ./empty has no compose file",
 		". empty":           "hunt takes one folder, but got 2",
 		". --system raftd":  `the folder "." and --system both say what to test`,
 		". -f compose.yaml": `the folder "." and --compose both say what to test`,
@@ -163,7 +163,7 @@ func TestAnErrorNamesTheFieldOnlyIfTheValueComesFromIt(t *testing.T) {
 }
 
 func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
-	const advice = " is not possible with a compose project; use auto, which runs it in containers, or virtual\n"
+	const advice = " can't be used with a compose project; use auto, which runs it in containers, or virtual\n"
 	enterFiles(t, map[string]string{"compose.yaml": twoServices})
 	for _, command := range []string{"run --system .", "run -f compose.yaml", "hunt ."} {
 		for _, backend := range []string{"docker", "process", "kubernetes", "compose", "podman"} {

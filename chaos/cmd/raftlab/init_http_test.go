@@ -14,7 +14,7 @@ func TestInitWritesTheFieldHTTPAndNoProgram(t *testing.T) {
 	got := typed("init")
 
 	files, _ := os.ReadDir(".")
-	if got.code != verdict.ExitPass || len(files) != 2 || !strings.Contains(got.stdout, "adapt   the field http") {
+	if got.code != verdict.ExitPass || len(files) != 2 || !strings.Contains(got.stdout, "describe your store's requests under http") {
 		t.Fatalf("got %+v and the files %v", got, files)
 	}
 	if got := typed("run no-faults --system . --dry-run"); got.code != verdict.ExitPass {

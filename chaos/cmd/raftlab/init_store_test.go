@@ -98,7 +98,7 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 		code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 		file, _ := os.ReadFile("docker-compose.yml")
-		if code != verdict.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "refuse") {
+		if code != verdict.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "reject") {
 			t.Fatalf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 		}
 		client, _ := os.ReadFile("raftlab-client.go")
@@ -122,7 +122,7 @@ func TestCommandsGetAFileOfTheirOwnBesideAnotherComposeFile(t *testing.T) {
 		for _, again := range []string{flags, " -f compose.yaml"} {
 			got = typed("init --command ." + again)
 			kept, _ := os.ReadFile("compose.yaml")
-			if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "would replace") || string(kept) != twoServices {
+			if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "would overwrite") || string(kept) != twoServices {
 				t.Errorf("with %q again, got %+v, and in compose.yaml:\n%s", again, got, kept)
 			}
 		}
@@ -133,11 +133,11 @@ func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
 	enterFiles(t, map[string]string{"kv/go.mod": "module kv\n", "kv/main.go": "package main\n", "loose/main.go": "package main\n"})
 	for flags, want := range map[string]string{
 		"--command /kv":                  "must be relative",
-		"--command=-race":                "flags of go run",
-		"--command ./kv>log":             "no shell",
-		"--command ./loose":              "no Go module",
-		"--command ./kv --nodes x":       "leave out --nodes",
-		"--command ./kv --profile x":     "leave out --nodes and --profile",
+		"--command=-race":                "go run's flags",
+		"--command ./kv>log":             "isn't run by a shell",
+		"--command ./loose":              "not in a Go module",
+		"--command ./kv --nodes x":       "omit --nodes",
+		"--command ./kv --profile x":     "omit --nodes and --profile",
 		"--command ./kv missing":         "no such file",
 		"--command ./kv --protocol grcp": "use http, grpc",
 	} {
@@ -168,7 +168,7 @@ func TestInitKeepsAnEditedDockerfile(t *testing.T) {
 	code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 	file, _ := os.ReadFile("raftlab.Dockerfile")
-	if code == verdict.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would replace your") {
+	if code == verdict.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would overwrite your") {
 		t.Errorf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 	}
 }

@@ -108,7 +108,7 @@ func TestInitStartsNoRunWithAClientThatReportsWrongOutcomes(t *testing.T) {
 	}{
 		"a wrong outcome":          {program.Claim{Text: "reports unknown", Wrong: "it reported failed", Required: true}, true, "found:  it reported failed"},
 		"a test that was not done": {program.Claim{Text: "reports unknown", Untested: "the connection is encrypted", Required: true}, false, "the connection is encrypted"},
-		"an honest client":         {program.Claim{Text: "reports unknown", Required: true}, false, "1 test passed with n1"},
+		"an honest client":         {program.Claim{Text: "reports unknown", Required: true}, false, "1 test passed against n1"},
 	} {
 		var said strings.Builder
 		err := trial{say: func(line string) { said.WriteString(line + "\n") }}.report("n1", []program.Claim{c.claim})
@@ -180,7 +180,7 @@ func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := invoke(t, nil, "init", dir, "--write-only"); got.code == verdict.ExitPass || !strings.Contains(got.stdout, want) || !strings.Contains(got.stderr, "add it yourself") {
+		if got := invoke(t, nil, "init", dir, "--write-only"); got.code == verdict.ExitPass || !strings.Contains(got.stdout, want) || !strings.Contains(got.stderr, "add it by hand") {
 			t.Errorf("for %q, exit code %d; want an error, and the text %q in\n%s%s", text, got.code, want, got.stdout, got.stderr)
 		}
 	}

@@ -13,13 +13,13 @@ func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
 	for line, want := range map[string]string{
 		dry + "--backend virtual --node-env A=1 --node-env A=2": "two values for A",
 		dry + "--backend process --leader-log won":              "no effect without a client",
-		dry + "--system . --leader-log won --functions status":  "the client has the function status",
+		dry + "--system . --leader-log won --functions status":  "the client supports status",
 		dry + "--system . --leader-log won --no-failover":       "no effect with --no-failover",
 		dry + "--system . --leader-log (?P<role>won)":           "the group role has no effect",
 		dry + "--system . --leader-log (":                       "missing closing )",
-		"init --protocol grpc":                                  "no effect on a client that exists",
-		"init --protocol soap":                                  "is not known",
-		"init --command .":                                      "has the section x-raftlab already",
+		"init --protocol grpc":                                  "no effect on an existing client",
+		"init --protocol soap":                                  "unknown --protocol",
+		"init --command .":                                      "already has an x-raftlab section",
 	} {
 		if got := typed(line); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: got %+v, want %q", line, got, want)

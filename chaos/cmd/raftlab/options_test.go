@@ -44,10 +44,10 @@ func TestAnUpgradeWithoutAnOldBuildIsRefusedBeforeTheClusterStarts(t *testing.T)
 	testenv.Long(t)
 	out := filepath.Join(t.TempDir(), "runs")
 	for name, args := range map[string][]string{
-		"--binary-old PATH":                      {"rolling-upgrade"},
-		"--image-old IMAGE":                      {"--faults", "upgrade"},
-		"is the same program as":                 {"rolling-upgrade", "--binary", lab, "--binary-old", lab},
-		"need a schedule with the fault upgrade": {"default", "--binary-old", lab},
+		"--binary-old PATH":                     {"rolling-upgrade"},
+		"--image-old IMAGE":                     {"--faults", "upgrade"},
+		"is the same binary as":                 {"rolling-upgrade", "--binary", lab, "--binary-old", lab},
+		"need a schedule with an upgrade fault": {"default", "--binary-old", lab},
 	} {
 		got := invoke(t, nil, append([]string{"run", "--backend", "process", "--out", out}, args...)...)
 		if got.code != verdict.ExitUsage && got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, name) || strings.Count(got.stderr, "\n") != 1 {

@@ -175,7 +175,7 @@ func TestARunWithoutNodesPrintsOnlyTheError(t *testing.T) {
 func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 	want := "make image"
 	if docker.Available(t.Context()) != nil {
-		want = "no Docker engine answered"
+		want = "no Docker daemon responded"
 	}
 	got := invoke(t, nil, "run", "--backend", "docker", "--image", "raftlab/node:no-such-tag")
 	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
@@ -194,7 +194,7 @@ func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 			t.Errorf("a line of raftlab doctor has %d columns, want less than 120: %s", width, line)
 		}
 	}
-	for _, want := range []string{"CHECK", "Docker engine", "no Docker engine", "start Docker", "process disks", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
+	for _, want := range []string{"CHECK", "Docker engine", "no Docker daemon", "start Docker", "process disks", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("%q is missing in\n%s", want, got.stdout)
 		}

@@ -68,7 +68,7 @@ func TestInitNamesTheSlowStartOfAClient(t *testing.T) {
 	defer server.Close()
 	tried := trial{client: program.Options{Command: []string{"sh", "-c", "cat >/dev/null; exit"}}, say: func(string) {}}
 	err := tried.test(t.Context(), oneServer{endpoint: server.Listener.Addr().String()})
-	if err == nil || !strings.Contains(err.Error(), "no first answer within 30s") || strings.Contains(err.Error(), "functions") || strings.Contains(err.Error(), "no node") {
+	if err == nil || !strings.Contains(err.Error(), "didn't answer within 30s") || strings.Contains(err.Error(), "functions") || strings.Contains(err.Error(), "no node") {
 		t.Errorf("the test returned %v, want the slow start as the only cause", err)
 	}
 }
@@ -87,7 +87,7 @@ func TestInitDoesNotWaitForAFunctionThatIsNotFilledIn(t *testing.T) {
 
 	tried := trial{client: program.Options{Command: []string{"python3", "-c", source}}, say: func(string) {}}
 	err = tried.test(t.Context(), oneServer{endpoint: server.Listener.Addr().String()})
-	if err == nil || errors.As(err, new(program.NotReady)) || !strings.Contains(err.Error(), "not complete: fill in the function put,") {
+	if err == nil || errors.As(err, new(program.NotReady)) || !strings.Contains(err.Error(), "incomplete: fill in the function put and") {
 		t.Errorf("got %v, want an error that names put, and ends the wait", err)
 	}
 }

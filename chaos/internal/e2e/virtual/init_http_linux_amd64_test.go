@@ -39,7 +39,7 @@ func TestInitCompletesTheDescriptionOfTheTutorialAndChangesTheMembers(t *testing
 
 	output, code := initWithDescription(t, "missing: 404", "")
 
-	if code != verdict.ExitPass || !strings.Contains(output, "wrote missing: 404") || !strings.Contains(output, "the store has changed its members") {
+	if code != verdict.ExitPass || !strings.Contains(output, "wrote missing: 404") || !strings.Contains(output, "the membership change succeeded") {
 		t.Errorf("exit code %d: %s", code, output)
 	}
 }

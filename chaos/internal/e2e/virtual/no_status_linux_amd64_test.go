@@ -79,7 +79,7 @@ func TestWritesShowTheLeadersThatTheLogsOmit(t *testing.T) {
 	for _, faults := range []string{"deposed-leader", "kill-leader"} {
 		wantSaid(t, dir, "run --system . "+faults, verdict.ExitPass, "inferred from log lines")
 	}
-	wantSaid(t, dir, "init", verdict.ExitUnknown, "took over without such a line")
+	wantSaid(t, dir, "init", verdict.ExitUnknown, "took over without logging a matching line")
 }
 
 func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {

@@ -73,7 +73,7 @@ func TestInitListsAllObstaclesToVirtualTime(t *testing.T) {
 
 	_, said := joiningProject(t, "tmpfs: /data, external_links: [a]")
 	for _, want := range []string{"copy: a service in `go` does not have tmpfs", "copy: virtual time does not have external_links",
-		"no nodes: grafana"} {
+		"aren't nodes: grafana"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("init did not say %q:\n%s", want, said)
 		}
@@ -88,7 +88,7 @@ func TestReplicasInVirtualTimeWaitOnlyIfTheyDependOnAHealthyNode(t *testing.T) {
 		code int
 		want string
 	}{
-		"depends_on: {first: {condition: service_healthy}}": {verdict.ExitPass, "no nodes: grafana"},
+		"depends_on: {first: {condition: service_healthy}}": {verdict.ExitPass, "aren't nodes: grafana"},
 		"":                        {verdict.ExitFail, "copy-2 runs: ./store -join first"},
 		"command: [./store, -no]": {verdict.ExitEnvironment, "copy-2 runs: ./store -no"},
 	} {
