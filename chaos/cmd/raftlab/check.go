@@ -167,7 +167,7 @@ raftlab help histories lists the models and the --map rules.`,
 func historiesHelp() string {
 	return rewrap(`MODELS
 
-raftlab check infers the model, and with it the checks, from a history's operations and results. --model selects another one:
+The model, and with it the checks, is inferred from a history's operations and results. --model selects another one:
 ` + judge.Models() + `
 FIELD MAPPING
 
