@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,9 +25,15 @@ func stdSource(t *testing.T) string {
 }
 
 func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
-	for _, file := range []string{".github/actions/check/action.yml", ".github/workflows/full.yml", "harness/examples/ci.yml", "harness/docs/guides/ci.md"} {
+	latestPatch := strconv.Quote(strings.TrimPrefix(supported, "go"))
+	for file, release := range map[string]string{
+		".github/actions/check/action.yml":   latestPatch,
+		".github/workflows/environments.yml": latestPatch,
+		"harness/examples/ci.yml":            tested,
+		"harness/docs/guides/ci.md":          tested,
+	} {
 		text, err := os.ReadFile("../../../" + file)
-		want := "go-version: " + tested
+		want := "go-version: " + release
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %q (error: %v)", file, want, err)
 		}
