@@ -29,7 +29,7 @@ var (
 )
 
 const (
-	gracefulStop = "crash:X+signal=TERM"
+	gracefulStop = "kill:X+signal=TERM"
 	unevenSyncs  = "disk-slow:X+delay=LONG+spread=random"
 )
 

@@ -33,7 +33,7 @@ const (
 var ingredients = []ingredient{
 	{outage, 75, []string{"cut:{X|X|X|X@Y}", "cut:X,cut:Y,link:X@Y"}},
 	{outage, 45, []string{"{deaf|mute}:{X|X|X@Y}"}},
-	{outage, 40, []string{"kill:{X|X|X|X|X|X@call-N|X@call-N|X@rare-N|X@rare-N|all}", "crash:X+signal=TERM"}},
+	{outage, 40, []string{"kill:{X|X|X|X|X|X@call-N|X@call-N|X@rare-N|X@rare-N|all}", "kill:X+signal=TERM"}},
 	{outage, 30, []string{"power:{X|X|X|X@call-N|X@call-N|X@rare-N|X@rare-N|all}"}},
 	{outage, 25, []string{"pause:X"}},
 	{outage, 20, []string{"disk-hang:{X|X}", "hang:X@rare-N"}},
