@@ -372,7 +372,11 @@ func filter(ops []Operation, keep func(Operation) bool) []Operation {
 // With many writes of unknown outcome, porcupine reaches its memory limit before it finds a stale read. The second method
 // of checkKey, the direct search, must find this stale read.
 func TestUnknownWritesDoNotHideAStaleRead(t *testing.T) {
-	for seed := range uint64(20) {
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 4))
 		ops := legal(random.IntN, shape{operations: 400, spread: 3, unknowns: 25, cas: 20, deletes: 5})
 		if !staleRead(ops) {

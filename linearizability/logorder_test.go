@@ -257,7 +257,11 @@ func TestHistoriesThatPassTheLogOrderCheckAreLinearizable(t *testing.T) {
 	random := rand.New(rand.NewPCG(4, 4))
 	roll := random.IntN
 	impossible, convicted, passed := 0, 0, 0
-	for range 20_000 {
+	histories := 20_000
+	if testing.Short() {
+		histories = 5000
+	}
+	for range histories {
 		ops, log := legalLogged(roll, shape{operations: 2 + roll(6), spread: roll(4), unknowns: 30, failures: 5, cas: 25, deletes: 20})
 		disturb(roll, ops)
 		for range roll(2) {
@@ -290,8 +294,8 @@ func TestHistoriesThatPassTheLogOrderCheckAreLinearizable(t *testing.T) {
 		}
 	}
 	t.Logf("%d histories are not linearizable; the check found %d of them; %d histories passed", impossible, convicted, passed)
-	if impossible < 1000 || passed < 1000 || convicted < impossible*9/10 {
-		t.Errorf("%d histories are not linearizable (want at least 1000), %d of them got FAIL (want at least 90 %%), and %d histories passed (want at least 1000)", impossible, convicted, passed)
+	if min(impossible, passed) < histories/20 || convicted < impossible*9/10 {
+		t.Errorf("%d histories are not linearizable (want at least 5 %%), %d of them got FAIL (want at least 90 %%), and %d histories passed (want at least 5 %%)", impossible, convicted, passed)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"raftlab/internal/testenv"
 )
 
 func newRecorder(t testing.TB, w io.Writer) *Recorder {
@@ -297,6 +299,7 @@ func TestTheRecordedHistoryOfManyClientsIsLinearizable(t *testing.T) {
 
 // The test cuts a history after each byte, as a crash of the recording process may do.
 func TestHistoryIsReadableAfterACrashAtAnyTime(t *testing.T) {
+	testenv.Long(t)
 	whole, err := os.ReadFile("testdata/honest-unknown.jsonl")
 	if err != nil {
 		t.Fatal(err)

@@ -203,6 +203,7 @@ func script(t *testing.T, text string) string {
 }
 
 func TestASimulatorThatHangsOnlyWithTheBugIsAFinding(t *testing.T) {
+	testenv.Long(t)
 	root, err := ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

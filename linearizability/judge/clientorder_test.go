@@ -57,7 +57,7 @@ func TestAProcessKeepsItsOwnOrderInTheFormatOfRaftlab(t *testing.T) {
 }
 
 func TestWholeMillisecondsNeitherHideAStaleReadOfAClientNorCauseOne(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range either[uint64](testing.Short(), 3, 10) {
 		for _, want := range []string{"PASS", "FAIL"} {
 			random := rand.New(rand.NewPCG(seed, 2))
 			rows := []string{"0 put start 1 2"}

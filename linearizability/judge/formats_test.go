@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/jepsen"
 )
@@ -198,6 +199,7 @@ func own(t *testing.T, ops []linearizability.Operation) string {
 }
 
 func TestAHistoryHasOneVerdictInAllFormats(t *testing.T) {
+	testenv.Long(t)
 	for name := range objects {
 		verdicts := map[linearizability.Verdict]int{}
 		for seed := range uint64(14) {

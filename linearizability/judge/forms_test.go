@@ -272,7 +272,7 @@ func nestedJSON(record object) string {
 func TestNoFormOfAHistoryGetsTheOppositeOfPorcupinesVerdict(t *testing.T) {
 	for name, f := range forms {
 		t.Run(name, func(t *testing.T) {
-			seeds := either[uint64](testing.Short(), 12, 400)
+			seeds := either[uint64](testing.Short(), 4, 400)
 			tally := map[string]uint64{}
 			for seed := range seeds {
 				r := rand.New(rand.NewPCG(seed, 2))

@@ -130,7 +130,8 @@ func TestTheCheckerOfQueuesAgreesWithASearch(t *testing.T) {
 		return r.Outcome != linearizability.OK || r.Got != nil && *r.Got == queue[:1], queue[1:]
 	}}
 	verdicts := map[linearizability.Verdict]int{}
-	for seed := range uint64(5000) {
+	histories := either(testing.Short(), 1500, 5000)
+	for seed := range uint64(histories) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		n := 4 + r.IntN(4)
 		times, elements := r.Perm(2*n), "abc"[:2+r.IntN(2)]
@@ -154,7 +155,7 @@ func TestTheCheckerOfQueuesAgreesWithASearch(t *testing.T) {
 		}
 		verdicts[want.Verdict]++
 	}
-	if verdicts[pass] < 500 || verdicts[fail] < 500 {
-		t.Errorf("the histories gave the verdicts %v, want at least 500 times PASS and FAIL", verdicts)
+	if min(verdicts[pass], verdicts[fail]) < histories/10 {
+		t.Errorf("the histories gave the verdicts %v, want at least a tenth each of PASS and FAIL", verdicts)
 	}
 }

@@ -161,7 +161,7 @@ func TestNoOptionOfARefusalGivesTheOppositeOfPorcupinesVerdict(t *testing.T) {
 	opposite := map[string]string{"PASS": "FAIL", "FAIL": "PASS"}
 	for rules, f := range refusedForms {
 		t.Run(rules, func(t *testing.T) {
-			seeds := either[uint64](testing.Short(), 12, 200)
+			seeds := either[uint64](testing.Short(), 6, 200)
 			tally := map[string]int{}
 			for seed := range seeds {
 				r := rand.New(rand.NewPCG(seed, 3))

@@ -37,7 +37,8 @@ func TestTextsGetTheVerdictOfAModelWithAStateForEachText(t *testing.T) {
 	}
 
 	verdicts := map[linearizability.Verdict]int{}
-	for seed := range uint64(3000) {
+	histories := either(testing.Short(), 1000, 3000)
+	for seed := range uint64(histories) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var ops []operation
 		held := []string{""}
@@ -69,7 +70,7 @@ func TestTextsGetTheVerdictOfAModelWithAStateForEachText(t *testing.T) {
 		}
 		verdicts[want]++
 	}
-	if min(verdicts[linearizability.Pass], verdicts[linearizability.Fail]) < 600 {
+	if min(verdicts[linearizability.Pass], verdicts[linearizability.Fail]) < histories/5 {
 		t.Errorf("the verdicts are %v, want at least a fifth of each", verdicts)
 	}
 }

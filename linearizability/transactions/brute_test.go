@@ -315,7 +315,7 @@ func smallHistory(r *rand.Rand, registers bool) []Transaction {
 }
 
 func TestBruteForceGivesTheSameVerdicts(t *testing.T) {
-	histories := uint64(1500)
+	histories := uint64(800)
 	if !testing.Short() {
 		histories = 40000
 	}

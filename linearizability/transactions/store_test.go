@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // store is a database in memory that keeps all versions. Each transaction runs at a random moment between its call and its return.
@@ -174,6 +176,7 @@ func TestRealTimeProvesAStaleReadWithoutASearch(t *testing.T) {
 
 // The allocated bytes stand for the time, because they do not depend on the machine.
 func TestTenTimesTheTransactionsOnRegistersCostAtMostFifteenTimesAsMuch(t *testing.T) {
+	testenv.Long(t)
 	allocated := func(transactions int) uint64 {
 		h := store{}.history(t, transactions, 1)
 		var before, after runtime.MemStats

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -41,10 +42,14 @@ func writeFile(t *testing.T, path, text string) {
 	}
 }
 
+var publishedSchema = sync.OnceValues(func() (*jsonschema.Schema, error) {
+	return jsonschema.NewCompiler().Compile(filepath.Join(folder, schemaFile))
+})
+
 // bySchema returns what the published schema says about a compose file.
 func bySchema(t *testing.T, text string) error {
 	t.Helper()
-	compiled, err := jsonschema.NewCompiler().Compile(filepath.Join(folder, schemaFile))
+	compiled, err := publishedSchema()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // quickGo stands for the go command. It writes an empty script in place of each program, which would take minutes to compile, and passes
@@ -22,6 +24,7 @@ esac
 
 // .ci/install tests the real programs.
 func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	packed, overlay := filepath.Join(dir, "linux"), filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(quickGo), 0o700); err != nil {

@@ -60,6 +60,7 @@ func TestInACloneEvenAnInstalledLabCompilesTheWorkingTree(t *testing.T) {
 }
 
 func TestAnEditThatDoesNotCompileIsAnError(t *testing.T) {
+	testenv.Long(t)
 	_, err := raftdOf(t, clone(t, "unfinished"))
 	if err == nil || !strings.Contains(err.Error(), "undefined: unfinished") {
 		t.Errorf("got the error %v, want that of the compiler", err)

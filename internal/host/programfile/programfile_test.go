@@ -7,9 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 func TestAScriptStartsAtOnceWhileOthersStart(t *testing.T) {
+	testenv.Long(t)
 	script := "#!/bin/sh\nexit\n" + strings.Repeat("\n", 1<<16) // a long file stays open for longer
 
 	var writers sync.WaitGroup

@@ -62,6 +62,9 @@ func (o object) byBruteForce(state string, rest []record) bool {
 func TestTheSearchAgreesWithPorcupineAndBruteForce(t *testing.T) {
 	const bruteForceMax = 8
 	histories := 10_000 * *rounds
+	if testing.Short() {
+		histories /= 5
+	}
 	verdicts := map[Verdict]uint64{}
 	for seed := range histories {
 		random := rand.New(rand.NewPCG(seed, 1))
