@@ -57,14 +57,14 @@ type huntOptions struct {
 
 // drawnFlags has the help of the flags of `raftlab run` whose values a hunt draws, or that mean something else in a hunt.
 var drawnFlags = map[string]string{
-	"system":     "system to test: a folder with a compose file, such as . for this one, or a name from raftlab list systems",
-	"workload":   "what clients do: " + strings.Join(launch.WorkloadNames(), ", ") + " (default: drawn from all that fit the clients)",
-	"nodes":      "number of nodes (default: drawn from 1, 3 and 5); in a compose project: the services that are nodes, such as db*",
-	"clients":    "number of clients (default: drawn for each run)",
-	"keys":       "number of keys that the clients use at the same time (default: drawn for each run)",
-	"rate":       "operations per second of all clients together (default: drawn for each run)",
-	"at-leader":  "number of clients that send every operation to the leader, even while it is isolated (default: drawn for each run)",
-	"value-size": "pad the values that clients write into registers or feeds to this size, such as 4KiB (default: drawn for each run)",
+	"system":     "system to test: a directory with a compose file, such as ., or a name from raftlab list systems",
+	"workload":   "client workload: " + strings.Join(launch.WorkloadNames(), ", ") + " (default: any that the clients support)",
+	"nodes":      "number of nodes (default: 1, 3 or 5 at random); in a compose project: the services that are nodes, such as db*",
+	"clients":    "number of clients (default: random per run)",
+	"keys":       "number of active keys (default: random per run)",
+	"rate":       "total operations per second (default: random per run)",
+	"at-leader":  "number of clients that send every operation to the leader, even while it is isolated (default: random per run)",
+	"value-size": "pad register and feed values to this size, such as 4KiB (default: random per run)",
 }
 
 func huntCommand(stdout io.Writer) *cobra.Command {
@@ -73,28 +73,28 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	c := &cobra.Command{
 		Use:   "hunt [FOLDER]",
-		Short: "Search for bugs with many different runs, for a given time",
-		Long: `The hunt of a cluster begins with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only if the lab has verified
-that its situation arose. The hunt also injects random faults, and faults at disk calls. It repeats and shrinks each run that fails.
-A flag such as --clients or --workload fixes this value for all runs.
+		Short: "Search for bugs across many runs with different faults",
+		Long: `Hunt for bugs in the compose project in FOLDER (default: raftd). FOLDER is short for --system FOLDER, and FOLDER:NAME selects a variant.
 
-The hunt of an application goes through a list of faults, and tries what fails alone in a fresh copy. A PASS needs the first pass: a kill of
-each service and a reset of each connection, unless you exclude them.
-It ends when the list is done, or after ten minutes, and continues after the hunts in --out.
+A cluster hunt starts with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only if the lab verified that its
+situation occurred. The hunt also injects random faults and faults at disk calls, and it reproduces and shrinks every failed run.
+Flags such as --clients or --workload fix that value for all runs.
 
-In the end, or after an interrupt, a hunt writes summary.md, junit.xml and known.yml: what it found and how to repeat it, what it tested, and
-what it did not cover. The exit code is 1 if there is a finding.
+An application hunt works through a list of faults, and retries each failure on its own in a fresh copy. It can pass only after the first
+pass, which kills each service and resets each connection unless you exclude them. It stops when the list is done or after ten minutes, and
+resumes from earlier hunts in --out.
 
-FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a variant. Without a project, the hunt tests raftd.`,
-		Example: `  raftlab hunt .                                  # the application here
-  raftlab hunt . --until list                     # a cluster, after init
+When it ends or is interrupted, a hunt writes summary.md, junit.xml and known.yml: what it found and how to reproduce it, what it tested,
+and what it did not cover. The exit code is 1 if there is a finding.`,
+		Example: `  raftlab hunt .                                  # the application in this directory
+  raftlab hunt . --until list                     # a cluster, after raftlab init
   raftlab hunt --mutant local-read --until-fail   # raftd with a planted bug`,
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		PreRunE:           func(c *cobra.Command, args []string) error { return chooseSystem(stdout, c.Flags(), args) },
 	}
 
 	c.Flags().AddFlagSet(own)
-	sections := []launch.Section{{Title: "The search", Flags: own}}
+	sections := []launch.Section{{Title: "Search", Flags: own}}
 	for _, s := range flags.Sections {
 		kept := pflag.NewFlagSet(s.Title, pflag.ContinueOnError)
 		kept.SortFlags = false
@@ -137,24 +137,24 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 func (h *huntOptions) register() *pflag.FlagSet {
 	s := pflag.NewFlagSet("raftlab hunt", pflag.ContinueOnError)
 	s.SortFlags = false
-	s.DurationVar(&h.lasts, "for", 10*time.Minute, "length of the hunt, with all builds and repetitions")
+	s.DurationVar(&h.lasts, "for", 10*time.Minute, "time limit for the hunt, including builds and reruns")
 	s.StringVar(&h.until, "until", "",
-		"end the hunt after its list, or after the first-pass of an application; if a budget ends it earlier, it cannot pass "+
+		"stop after the list, or after an application's first-pass; the hunt cannot pass if a budget runs out first "+
 			"(default for an application: list, unless --for is given)")
-	s.StringVar(&h.knownFile, "known", "", "`file` with the findings that do not fail the hunt, such as the known.yml of a hunt")
+	s.StringVar(&h.knownFile, "known", "", "`file` of accepted findings that don't fail the hunt, such as an earlier hunt's known.yml")
 	s.StringVar(&h.faults, "faults", "",
-		"draw only these types of faults, or these faults, for example 'kill,partition,pause leader' (default: all that fit)")
-	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
-	s.IntVar(&h.Runs, "count", 0, "end after this number of runs with faults (default: no limit)")
+		"inject only these faults or fault types, such as 'kill,partition,pause leader' (default: all that apply)")
+	s.BoolVar(&h.UntilFail, "until-fail", false, "stop once the first finding is confirmed and shrunk")
+	s.IntVar(&h.Runs, "count", 0, "stop after this many runs with faults (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0,
-		"in virtual time: end the hunt when its runs have used this CPU time, without the first one, which builds")
+		"virtual time only: stop after this much CPU time, not counting the first run and its builds")
 	s.IntVar(&h.Parallel, "parallel", 0,
-		"number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
-	s.Var(&h.Shard, "shard", "try only this part of the list, such as 2/4 in the second of four CI jobs")
-	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
-	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
+		"number of concurrent runs, or of pods with --kubernetes (default: based on CPUs and memory)")
+	s.Var(&h.Shard, "shard", "run only this part of the list, such as 2/4 for the second of four CI jobs")
+	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: random, and printed)")
+	s.StringVar(&h.out, "out", "runs", "parent directory for the hunt's results")
 	s.BoolVar(&h.dryRun, "dry-run", false,
-		"print what would be tried, and the first --count schedules, without building or running anything")
+		"print the plan and the first --count schedules, without building or running anything")
 	h.huntParts.register(s)
 	return s
 }
@@ -162,7 +162,7 @@ func (h *huntOptions) register() *pflag.FlagSet {
 // plan checks the flags of the runs and the hunt's own flags, and returns a run without faults.
 func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, error) {
 	if strings.Contains(run.System, ",") {
-		return nil, usage("give one --system")
+		return nil, usage("hunt takes a single --system")
 	}
 
 	run.Scenario = "no-faults"
@@ -179,7 +179,7 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	h.Seed = rand.Uint64N(1_000_000)
 	if h.seedText != "" {
 		if h.Seed, err = strconv.ParseUint(h.seedText, 10, 62); err != nil {
-			return nil, usage("--seed %q is not a whole number from 0 to 2^62-1", h.seedText)
+			return nil, usage("--seed %q is not an integer from 0 to 2^62-1", h.seedText)
 		}
 	}
 
@@ -191,7 +191,7 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 		err = cmp.Or(err, within("cpu", h.CPU, time.Second, 30*24*time.Hour))
 	}
 	if own.Changed("cpu") && !p.Virtual() {
-		return nil, usage("--cpu needs --backend virtual, because the lab cannot count the CPU time of other nodes")
+		return nil, usage("--cpu needs --backend virtual, because the lab cannot measure the nodes' CPU time on other backends")
 	}
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
@@ -311,7 +311,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	defer terminal.end()
 	h.Say = terminal.line
 	if services := p.ImageServices(); len(services) > 0 {
-		h.Say("Docker first builds or pulls the images of " + humanize.List(services) + "; the first time, this can take minutes")
+		h.Say("Docker builds or pulls the images for " + humanize.List(services) + " first; this can take minutes the first time")
 	}
 	if p.Application() || p.Folder() != nil {
 		h.Folder = fixedSystem(p)
@@ -349,7 +349,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 	keepPrograms := sync.OnceFunc(func() {
 		if err := launch.KeepPrograms(built.Path(), h.Dir); err != nil {
-			h.Say("the programs are not kept: " + oneLine(err))
+			h.Say("could not keep the binaries: " + oneLine(err))
 		}
 	})
 

@@ -90,7 +90,7 @@ func inChild(ctx context.Context, r launch.Request, run childRunner) (verdict.Re
 func childCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use:    childName + " [DIRECTORY]",
-		Short:  "Execute one run of a hunt, or all that the hunt sends",
+		Short:  "Execute runs on behalf of a hunt",
 		Hidden: true,
 		Args:   cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -49,7 +49,7 @@ func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Pla
 func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
 	if space.Nameless {
 		nodes := humanize.Count(len(space.Clusters[0]), "node")
-		head = append(head, "This assumes "+nodes+". A hunt learns the real ones from its first run.")
+		head = append(head, "This assumes "+nodes+". A hunt discovers the actual nodes in its first run.")
 	}
 	head = append(head, "faults: "+humanize.Faults(space.Kinds()), "workloads: "+humanize.List(space.Workloads))
 
@@ -65,13 +65,13 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 		head = append(head, "not covered: "+gap.What+": "+gap.Why)
 	}
 	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
-		head = append(head, "random faults: the hunt tries to bring about "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations")
+		head = append(head, "random faults: the hunt tries to produce "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations")
 	}
 	if space.Sweep(h.Shard.HasName, nil) != nil {
-		head = append(head, "faults at disk calls: the hunt learns the calls of the store, and tries faults at each")
+		head = append(head, "faults at disk calls: the hunt records the store's disk calls and injects faults at each")
 	}
 	if space.DrawsStorms() {
-		head = append(head, "The random faults below are examples. A hunt scales them to the failover that it measures, and prefers untested types.")
+		head = append(head, "The random faults below are examples. A hunt scales them to the measured failover time and prefers untested types.")
 	}
 	return head, h.drawn(space.Draw)
 }
@@ -79,17 +79,17 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 // previewApplication shows the first pass and the rest of the list as one run each. A hunt divides them among its copies.
 func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
 	list := space.List
-	head = append(p.Outline(ctx), "faults: "+cmp.Or(humanize.List(list.Faults()), "only those of connections and steps"))
+	head = append(p.Outline(ctx), "faults: "+cmp.Or(humanize.List(list.Faults()), "only connection and step faults"))
 
 	forecast := "time: " + apphunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
 	if p.Virtual() {
-		forecast += "; these are times in containers, and virtual time is usually faster"
+		forecast += "; these estimates are for containers; virtual time is usually faster"
 	}
 	head = append(head, forecast)
 	if len(list.Entries) > 0 {
 		head = append(head, "The list tries each fault at "+humanize.List(list.Known.Services())+".")
 	}
-	head = append(head, "The list changes when the first run has shown which service connects to which.")
+	head = append(head, "The list changes once the first run has revealed the connections between services.")
 
 	for _, part := range []ledger.Part{ledger.FirstPass, ledger.Main} {
 		plan := ledger.Plan{Load: list.Load()}

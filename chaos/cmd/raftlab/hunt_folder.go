@@ -30,7 +30,7 @@ var systemFlags = []string{"system", "compose", "project", "selector"}
 func chooseSystem(stdout io.Writer, flags *pflag.FlagSet, args []string) error {
 	switch {
 	case len(args) > 1:
-		return usage("hunt takes one folder, but got %d: %q", len(args), args)
+		return usage("hunt takes one directory, but got %d: %q", len(args), args)
 	case len(args) == 1:
 		return useFolder(flags, args[0])
 	case !slices.ContainsFunc(systemFlags, flags.Changed):
@@ -57,7 +57,7 @@ func namesFolder(arg string) bool {
 func useFolder(flags *pflag.FlagSet, arg string) error {
 	rivals := func(flag string) bool { return flags.Changed(flag) && flag != "project" } // the folder describes the running project
 	if named := slices.IndexFunc(systemFlags, rivals); named >= 0 {
-		return usage("the folder %q and --%s both say what to test; give only one of them", arg, systemFlags[named])
+		return usage("the directory %q and --%s both select the system to test; use only one", arg, systemFlags[named])
 	}
 
 	err := checkFolder(arg)
@@ -73,20 +73,20 @@ func checkFolder(arg string) error {
 	whole, err := os.Stat(arg)
 	hasSeparator := hasVariant || strings.Contains(arg, ",") // --system would split the path there
 	if err == nil && whole.IsDir() && hasSeparator {
-		return usage("the path %q has a colon or a comma; change to this folder, and give . in its place", arg)
+		return usage("the path %q contains a colon or a comma; cd into it and pass . instead", arg)
 	}
 
 	info, err := os.Stat(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing && slices.Contains(launch.SystemNames(), dir):
-		return usage("there is no folder %q; for the system with this name, use --system %s", dir, humanize.Quoted(arg))
+		return usage("no such directory %q; for the system with this name, use --system %s", dir, humanize.Quoted(arg))
 	case missing:
-		return usage("there is no folder %q; give the folder of a compose project, such as . for this one", dir)
+		return usage("no such directory %q; pass the directory of a compose project, such as .", dir)
 	case err != nil:
-		return usage("cannot open the folder: %w", err)
+		return usage("cannot open the directory: %w", err)
 	case !info.IsDir():
-		return usage("%s is a file, not a folder; for a compose file, use -f %s", dir, humanize.Quoted(dir))
+		return usage("%s is a file, not a directory; for a compose file, use -f %s", dir, humanize.Quoted(dir))
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func sayThatRaftdIsTested(stdout io.Writer, command string) {
 		return
 	}
 
-	const line = "# This %s tests raftd, the store of the lab. For the compose project here, use: %[3]s %[1]s %[2]s\n"
+	const line = "# This %s tests raftd, the lab's own store. For the compose project here, use: %[3]s %[1]s %[2]s\n"
 	_, err := composefile.Locate([]string{"."}, nil, nil)
 	var none composefile.NoFileError
 	if !errors.As(err, &none) {
@@ -118,7 +118,7 @@ func sayWhatIsPromisedAgain(stdout io.Writer, p *launch.Plan) {
 
 	dropped := sets.Except(composefile.Names(p.Folder().Values()["not-promised"]), composefile.Names(p.NotPromised))
 	if len(dropped) > 0 {
-		fmt.Fprintf(stdout, "# --not-promised replaces the field of the project, which also has %s\n", strings.Join(dropped, ","))
+		fmt.Fprintf(stdout, "# --not-promised overrides the project's setting, which also lists %s\n", strings.Join(dropped, ","))
 	}
 }
 
@@ -139,7 +139,7 @@ func sayThatClusterIsUntested(stdout io.Writer, p *launch.Plan) {
 	}
 
 	dir, _, _ := strings.Cut(p.System, ":")
-	fmt.Fprintf(stdout, "# %s look like the nodes of a cluster. Without a client, the lab tests them as an application, and checks no data.\n",
+	fmt.Fprintf(stdout, "# %s look like the nodes of a cluster. Without a client, the lab tests them as an application and checks no data.\n",
 		strings.Join(guess.Nodes, ", "))
 	fmt.Fprintf(stdout, "# To find stale reads and lost writes, first run: %s init %s\n", ownname.Command(), humanize.Quoted(dir))
 }

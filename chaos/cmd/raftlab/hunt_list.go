@@ -21,7 +21,7 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	}
 	for _, flag := range []string{"shard", "until", "known"} {
 		if h.image != "" && own.Changed(flag) {
-			return usage("--%s is not possible with --kubernetes, whose pods divide the list and search until --for or --count", flag)
+			return usage("--%s cannot be used with --kubernetes, whose pods split the list and search until --for or --count", flag)
 		}
 	}
 
@@ -29,7 +29,7 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	h.DemandsList = h.Until == huntlist.UntilList
 	switch {
 	case own.Changed("until") && h.Until != huntlist.UntilFirstPass && h.Until != huntlist.UntilList:
-		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, huntlist.UntilFirstPass, huntlist.UntilList)
+		return usage("--until %q is neither %s nor %s; for a time limit, use --for", h.until, huntlist.UntilFirstPass, huntlist.UntilList)
 	case h.Until == huntlist.UntilFirstPass && !p.Application():
 		return usage("--until first-pass is for an application; for a cluster, use --until list")
 	case own.Changed("for"):
@@ -48,7 +48,7 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 
 	for _, f := range h.Known {
 		if p.Application() && len(f.Faults) > 0 {
-			return usage("--known: %q has the field faults, which is for a cluster; in an application, the entries name the faults", f.Check)
+			return usage("--known: %q has a faults field, which applies only to clusters; for an application, list the faults under entries", f.Check)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ type huntParts struct {
 
 func (h *huntParts) register(s *pflag.FlagSet) {
 	s.StringVar(&h.image, "kubernetes", "",
-		"hunt in the pods of a Kubernetes Job with this `image`, in the current context and namespace of kubectl; "+
+		"hunt in the pods of a Kubernetes Job with this `image`, in kubectl's current context and namespace; "+
 			"`make image-campaign` builds the image")
 	s.IntVar(&h.part, "part", -1, "run only this part")
 	s.IntSliceVar(&h.only, "only", nil, "numbers of some parts; --part is then an index in this list")
@@ -53,8 +53,8 @@ const (
 // inParts runs the hunt as a campaign.
 func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (summary.Summary, error) {
 	if p.Adopted() || p.Application() {
-		return summary.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, " +
-			"so it is not possible with a compose project or with --selector")
+		return summary.Summary{}, usage("--kubernetes starts its own nodes in the hunt's pods, " +
+			"so it cannot be used with a compose project or --selector")
 	}
 
 	h.Parallel = cmp.Or(h.Parallel, 4)
@@ -69,15 +69,15 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 		Progress: stdout, UntilFail: h.UntilFail, Arguments: h.partArguments}
 	results, err := c.Results(waiting)
 	if ctx.Err() == nil && waiting.Err() != nil {
-		err = fmt.Errorf("pods have not ended %v after the end of the hunt; "+
-			"check that the cluster has room for them, and that its machines run", partLatest)
+		err = fmt.Errorf("pods had not finished %v after the hunt ended; "+
+			"check that the cluster has capacity for them and that its nodes are up", partLatest)
 	}
 
 	if len(results) == 0 {
 		return summary.Summary{}, cmp.Or(err, ctx.Err())
 	}
 	if err != nil {
-		fmt.Fprintf(stdout, "a part has no result: %s\n", oneLine(err))
+		fmt.Fprintf(stdout, "a part did not report back: %s\n", oneLine(err))
 	}
 
 	sum := summary.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
@@ -109,7 +109,7 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 	// For a part, --until is the Unix time at which it must end, even if Kubernetes has started its pod late or again.
 	until, err := strconv.ParseInt(cmp.Or(h.until, "0"), 10, 64)
 	if err != nil {
-		return usage("--until %q is no Unix time, which --part needs", h.until)
+		return usage("--until %q is not a Unix time, which --part needs", h.until)
 	}
 
 	if len(h.only) > 0 {

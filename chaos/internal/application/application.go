@@ -144,7 +144,7 @@ func (s *System) InServices() []Command {
 // Fits returns an error if a command names none of these services.
 func (s *System) Fits(services []string) error {
 	const lacks = "%w: x-raftlab has a command for the service %q, which is not in the project; %s"
-	const formsOfLoad = " (load has `SERVICE: COMMAND` or `NAME: {SERVICE: COMMAND}`, and clients and rate stand beside it)"
+	const formsOfLoad = " (load has `SERVICE: COMMAND` or `NAME: {SERVICE: COMMAND}`, and clients and rate are its siblings)"
 	for _, c := range s.Load {
 		if !slices.Contains(services, c.Service) {
 			return fmt.Errorf(lacks+formsOfLoad, control.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))

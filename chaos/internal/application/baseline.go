@@ -137,7 +137,7 @@ func ReadBaseline(path string) (*Baseline, error) {
 
 	var b Baseline
 	if err := json.Unmarshal(text, &b); err != nil || len(b.Replicas) == 0 || b.Bound <= 0 {
-		return nil, fmt.Errorf("%s is no %s of a run or a hunt", path, BaselineFile)
+		return nil, fmt.Errorf("%s is not the %s of a run or hunt", path, BaselineFile)
 	}
 	return &b, nil
 }

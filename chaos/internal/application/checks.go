@@ -52,10 +52,10 @@ func CoveredBy(name string, load []Command) []string {
 func (i Invariant) Held() bool { return i.Final && i.Output == "" && i.IgnoredFrom == 0 }
 
 // WhyIgnored explains Invariant.IgnoredFrom.
-const WhyIgnored = "a request that came twice has broken it, which is only a suspicion"
+const WhyIgnored = "a duplicate request broke it, which is inconclusive"
 
 // WhyLockedOut explains Record.LockedOut.
-const WhyLockedOut = "the application refuses it since a burst, which is only a suspicion"
+const WhyLockedOut = "the application has rejected it since a burst, which is inconclusive"
 
 // HeldText says how many of the invariants have held.
 func HeldText(held, all int) string {
@@ -63,7 +63,7 @@ func HeldText(held, all int) string {
 	case all:
 		return humanize.Count(all, "invariant") + " held"
 	case 0:
-		return "no invariant is shown to hold"
+		return "no invariant was shown to hold"
 	}
 	return fmt.Sprintf("only %d of %d invariants held", held, all)
 }

@@ -31,7 +31,7 @@ type Scope string
 
 const (
 	HitRequests     Scope = "hit"     // see Damage
-	EarlierRequests Scope = "earlier" // some were done before the fault
+	EarlierRequests Scope = "earlier" // some completed before the fault
 	LaterRequests   Scope = "later"   // some began after the recovery
 	// UnknownRequests stands in for HitRequests if the run was interrupted before further requests could show that no more is wrong.
 	UnknownRequests Scope = "unknown"
@@ -43,11 +43,11 @@ const (
 func (s Scope) Remark() string {
 	switch s {
 	case EarlierRequests:
-		return "; some of these requests were done before the fault"
+		return "; some of these requests completed before the fault"
 	case LaterRequests:
-		return "; some of these requests began after the services worked again"
+		return "; some of these requests began after the services had recovered"
 	case HiddenRequests:
-		return "; the command has printed as much as its limit allows, which may hide further requests; remove this limit"
+		return "; the command's output reached its limit, which may hide more requests; remove the limit"
 	}
 	return ""
 }

@@ -29,7 +29,7 @@ func (c Container) Watched() string {
 
 	text := strings.Join(parts, ", ")
 	if c.NotObserved {
-		text += "; not observed, because this is no sign of work"
+		text += "; not covered, because this shows no activity"
 	}
 	return text
 }
@@ -63,13 +63,13 @@ func (r *Record) Reservations() (parts []string) {
 		parts = append(parts, "there was no load")
 	}
 	if unobserved := r.NotObserved(); len(unobserved) > 0 {
-		parts = append(parts, "not observed, for lack of a sign of work: "+humanize.List(unobserved))
+		parts = append(parts, "not covered (no activity): "+humanize.List(unobserved))
 	}
 	if r.Baseline != nil && len(r.Jobs) > 0 {
-		parts = append(parts, "taken for jobs, because they ended without a fault: "+humanize.List(r.Jobs))
+		parts = append(parts, "treated as jobs, because they exited without a fault: "+humanize.List(r.Jobs))
 	}
 	if r.Untapped != "" {
-		parts = append(parts, "the messages between the services were not seen: "+r.Untapped)
+		parts = append(parts, "messages between services were not visible: "+r.Untapped)
 	}
 	if len(r.Blind) > 0 {
 		parts = append(parts, "the lab could not read all messages, and may miss a dead consumer, on "+strings.Join(r.Blind, ", "))
@@ -103,7 +103,7 @@ func (c Container) reservations() (texts []string) {
 		case port.Answer.Absent():
 			texts = append(texts, c.Unserved(port))
 		case !port.Answer.ShowsWork():
-			texts = append(texts, fmt.Sprintf("port %d of %s only %s (--probe %s=/PATH names another path)",
+			texts = append(texts, fmt.Sprintf("port %d of %s only %s (--probe %s=/PATH sets another path)",
 				port.Number, c.Name, port.Says(), c.Service))
 		}
 	}
@@ -112,13 +112,13 @@ func (c Container) reservations() (texts []string) {
 
 // Unserved describes a port behind which the lab has never found a server.
 func (c Container) Unserved(port Port) string {
-	return fmt.Sprintf("%s did not serve even before the faults: port %d %s (--start-within waits longer; --probe %s:%d=%s leaves it out)",
+	return fmt.Sprintf("%s did not serve even before the faults: port %d %s (--start-within waits longer; --probe %s:%d=%s skips it)",
 		c.Name, port.Number, port.Says(), c.Service, port.Number, Unasked)
 }
 
 // UsualErrorText describes the field UsualError.
 func (c Container) UsualErrorText() string {
-	return fmt.Sprintf("even without faults, %s keeps logging an error, which the lab takes for usual (%s: %s)",
+	return fmt.Sprintf("even without faults, %s keeps logging an error, which the lab treats as normal (%s: %s)",
 		c.Name, humanize.Count(c.UsualError.Count, "time"), humanize.Printable(c.UsualError.Example))
 }
 
@@ -130,7 +130,7 @@ func (c Container) Doubt() string {
 func (r *Record) invariantsHeld() string {
 	switch {
 	case r.Excused():
-		return "the data has no verdict"
+		return "the data checks were inconclusive"
 	case len(r.Invariants) == 0:
 		return WithoutInvariants(r.Compared > 0 && len(r.Troubles()) == 0)
 	}
@@ -140,7 +140,7 @@ func (r *Record) invariantsHeld() string {
 // WithoutInvariants takes the place of HeldText.
 func WithoutInvariants(comparesWork bool) string {
 	if comparesWork {
-		return "data was checked only for lost writes, and for doubled inserts and increments"
+		return "data was checked only for lost writes and duplicate inserts and increments"
 	}
 	return "no data was checked"
 }

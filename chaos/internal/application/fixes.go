@@ -31,25 +31,25 @@ type fixRule struct {
 // fixRules is the table. The first row that fits counts, so the more telling ones come first.
 var fixRules = []fixRule{
 	{recoversLate, 0, Fix{"slow-recovery", "Shorten the backoff, lockout or redelivery that delays the recovery, or raise converge-within."}},
-	{dropsAtStop, 0, Fix{"graceful-shutdown", "At SIGTERM, stop accepting requests, and finish the open ones before the exit."}},
-	{staysBehind | unavailable, overload, Fix{"load-shedding", "Refuse work early when the queue is full, and limit retries."}},
+	{dropsAtStop, 0, Fix{"graceful-shutdown", "On SIGTERM, stop accepting requests and finish the in-flight ones before exiting."}},
+	{staysBehind | unavailable, overload, Fix{"load-shedding", "Reject work early when the queue is full, and limit retries."}},
 
 	{doubledWork | wrongData, race, Fix{"atomic-claim", "Check and write in one statement or transaction, so that two executions cannot both pass."}},
 	{doubledWork, 0, idempotencyKey},
 	{wrongData, repetition | atWorker, idempotencyKey},
-	{undoneWork, atWorker, Fix{"late-acknowledgement", "Remove a job from its queue only after its work is stored, and deliver it again otherwise."}},
-	{undoneWork, 0, Fix{"outbox", "Store the job in the transaction of its data, or let a sweeper queue unfinished work again."}},
+	{undoneWork, atWorker, Fix{"late-acknowledgement", "Acknowledge a job only after its result is stored, and redeliver it otherwise."}},
+	{undoneWork, 0, Fix{"outbox", "Store the job in the same transaction as its data, or have a sweeper requeue unfinished work."}},
 
-	{unavailable | stalled, movedServer, Fix{"dns-resolver", "Look up the name of the server again for new connections; nginx needs a resolver for that."}},
+	{unavailable | stalled, movedServer, Fix{"dns-resolver", "Re-resolve the server's name for new connections; nginx needs a resolver for that."}},
 	{unavailable | stalled, silence, Fix{"timeout", "Give each call a timeout, and each waiting connection a heartbeat."}},
 	{unavailable | ended, lock, Fix{"lock-expiry", "Let each lock expire, because its holder may die before it releases the lock."}},
-	{ended, otherFailed, Fix{"restart-policy", "Retry instead of exiting when a server is away, or give the service a restart policy."}},
-	{ended, ownStop, Fix{"leftover-state", "Let the start cope with what a killed process leaves, such as a pid file or half a file."}},
-	{stalled, 0, Fix{"health-check", "Subscribe again after each reconnect, and let a worker that no longer asks for work exit."}},
+	{ended, otherFailed, Fix{"restart-policy", "Retry instead of exiting when a server is down, or give the service a restart policy."}},
+	{ended, ownStop, Fix{"leftover-state", "At startup, handle what a killed process leaves behind, such as a pid file or a partially written file."}},
+	{stalled, 0, Fix{"health-check", "Resubscribe after every reconnect, and make a worker exit if it stops polling for work."}},
 	{unavailable, otherFailed, Fix{"reconnect", "Drop a connection after an error, and open a new one for the next call."}},
 }
 
-var idempotencyKey = Fix{"idempotency-key", "If a retry has repeated a write, give the write a unique key, so that the second one does nothing."}
+var idempotencyKey = Fix{"idempotency-key", "If a retry repeated a write, give the write an idempotency key so that the duplicate has no effect."}
 
 // clue is a set of facts about a failure.
 type clue uint

@@ -27,7 +27,7 @@ func ParseProbes(list string) ([]Probe, error) {
 	for item := range strings.SplitSeq(list, ",") {
 		probe, ok := parseProbe(strings.TrimSpace(item))
 		if !ok {
-			return nil, fmt.Errorf("%q must be SERVICE=PATH or SERVICE:PORT=PATH, such as api=/health; the path %s leaves a port alone",
+			return nil, fmt.Errorf("%q must be SERVICE=PATH or SERVICE:PORT=PATH, such as api=/health; the path %s skips a port",
 				item, Unasked)
 		}
 		probes = append(probes, probe)

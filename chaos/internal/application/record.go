@@ -257,7 +257,7 @@ func (r *Record) Title(check string) string {
 	}
 
 	if c, failed := r.FailedStop(check); failed {
-		return "the stop of one replica of " + c.Service + " fails requests"
+		return "stopping one replica of " + c.Service + " fails requests"
 	}
 
 	for _, trouble := range r.Troubles() {
@@ -272,13 +272,13 @@ func (r *Record) Title(check string) string {
 		case trouble.Symptom == DoublesWork:
 			return "work is done twice"
 		case trouble.BackAfter > 0 && trouble.Symptom == LoadFails:
-			return "the load of " + trouble.Service + " succeeds again too late" + trouble.ofRequest()
+			return "the load of " + trouble.Service + " recovers too slowly" + trouble.ofRequest()
 		case trouble.BackAfter > 0:
-			return trouble.Service + " works again too late"
+			return trouble.Service + " recovers too slowly"
 		case trouble.Symptom == LoadFails:
-			return "the load of " + trouble.Service + " does not succeed again" + trouble.ofRequest()
+			return "the load of " + trouble.Service + " does not recover" + trouble.ofRequest()
 		default:
-			return trouble.Service + " does not work again"
+			return trouble.Service + " does not recover"
 		}
 	}
 	return ""
@@ -295,7 +295,7 @@ func (i Invariant) Brief() string {
 	lines := strings.Split(i.Output, "\n")
 	text := Shorten(strings.Join(lines[:min(len(lines), shown)], ", "))
 	if strings.HasSuffix(i.Output, containers.CutNote) {
-		text += " (and more, which the lab has not counted)"
+		text += " (and more, which the lab did not count)"
 	} else if len(lines) > shown {
 		text += fmt.Sprintf(" (and %s)", humanize.Count(len(lines)-shown, "more line"))
 	}

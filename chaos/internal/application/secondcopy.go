@@ -60,14 +60,14 @@ func (r *Record) ExcusedChecks() []string { return sets.Except(r.violatedChecks(
 func (r *Record) SuspectSecondCopies() {
 	for _, c := range r.SecondCopies {
 		if c.Drops && !FailsStop(c) && !c.Unpromised {
-			const text = "drops the request that a replica works on when it stops; its clients may try again; " +
-				"a load that goes through a proxy would decide"
+			const text = "drops the in-flight request when a replica stops; its clients may retry; " +
+				"send the load through a proxy to find out"
 			r.Suspicions = append(r.Suspicions, Suspicion{Fault: c.Number, Container: c.Service, Text: text})
 		}
 	}
 
 	if c, _ := r.Unpromised(); r.Excused() {
-		text := fmt.Sprintf("does not bear a second copy: %s; it may be meant to run alone; if not, give it replicas in the compose file, "+
+		text := fmt.Sprintf("does not tolerate a second copy: %s; it may be meant to run alone; if not, give it replicas in the compose file, "+
 			"or hunt with --faults 'second-copy %s'", r.Title(r.violatedChecks()[0]), c.Service)
 		r.Suspicions = append(r.Suspicions, Suspicion{Fault: c.Number, Container: c.Service, Text: text, Excuses: true})
 	}

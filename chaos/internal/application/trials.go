@@ -35,7 +35,7 @@ func (s *System) FitsStep(f fault.Fault, services []string) error {
 	ends := append(slices.Clone(services), steps.Load)
 	for _, name := range []string{strike.Sender, strike.Receiver} {
 		if name != "" && !slices.Contains(ends, name) {
-			return fmt.Errorf("%q is no service of the project; %s", name, suggest.Hint(name, ends, ""))
+			return fmt.Errorf("%q is not a service of the project; %s", name, suggest.Hint(name, ends, ""))
 		}
 	}
 

@@ -24,5 +24,5 @@ func (r *Record) Advice() string {
 }
 
 // AdviceWithWork takes the place of Advice if the lab has compared the writes of the requests.
-var AdviceWithWork = "Data was checked only for lost writes, and for doubled inserts and increments. " +
+var AdviceWithWork = "Data was checked only for lost writes and duplicate inserts and increments. " +
 	"`" + ownname.Command() + " help applications` shows how to add invariants."

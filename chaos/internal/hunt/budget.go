@@ -100,7 +100,7 @@ func (s *State) noteExpense(o *Outcome) {
 	}
 
 	s.overspent = true
-	o.Expense = fmt.Sprintf("too expensive, and ended after %v of CPU time", humanize.Duration(o.CPU))
+	o.Expense = fmt.Sprintf("too expensive and was stopped after %v of CPU time", humanize.Duration(o.CPU))
 	switch {
 	case o.loop() != "":
 		o.Expense += ": " + o.loop()

@@ -59,7 +59,7 @@ type block struct {
 func readFunctions(run string, dirs map[string]string) (all []function, err error) {
 	files := readBlocks(run)
 	if len(files) == 0 {
-		return nil, fmt.Errorf("the first run has written no %s", CoverageFile)
+		return nil, fmt.Errorf("the first run did not write %s", CoverageFile)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {

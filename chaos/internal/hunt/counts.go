@@ -117,7 +117,7 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 		u.Unexcused = wrong[0].Check.Verdict == verdict.Environment // the run broke off, and no fault of the lab explains the violation
 	case o.UnprovenFlood != nil && !slices.Contains(s.Summary.NotPromised, swarm.Availability):
 		u.Check = summary.Livelock
-		u.Reason = "progress stopped in a run without a verdict, perhaps by " + o.UnprovenFlood.String()
+		u.Reason = "a run stalled and had no verdict, possibly because of " + o.UnprovenFlood.String()
 	case o.Expense != "":
 		u.Check = summary.TooExpensive
 		u.Reason = o.Expense
@@ -171,9 +171,9 @@ func (o *Outcome) TroubleOfNode() string {
 	case o.Obstacle == verdict.LostNode:
 		return cmp.Or(o.Reason, humanize.Error(o.Err))
 	case o.Verdict == verdict.Environment && len(o.Exits) > 0:
-		return fmt.Sprintf("%s ended with code %d: %s", o.Exits[0].Node, o.Exits[0].Code, cmp.Or(o.Exits[0].Line, o.Reason))
+		return fmt.Sprintf("%s exited with code %d: %s", o.Exits[0].Node, o.Exits[0].Code, cmp.Or(o.Exits[0].Line, o.Reason))
 	case o.Verdict == verdict.Environment && len(o.Faults) == 0 && o.Obstacle == "" && o.silentNode() != "":
-		return o.silentNode() + " did not answer before the first fault: " + cmp.Or(o.Reason, humanize.Error(o.Err))
+		return o.silentNode() + " did not respond before the first fault: " + cmp.Or(o.Reason, humanize.Error(o.Err))
 	}
 	return o.Signalled
 }

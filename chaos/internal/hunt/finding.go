@@ -123,7 +123,7 @@ func (s *State) pack(all []*summary.Finding) {
 
 		dir := filepath.Join(s.Dir, fmt.Sprint("finding-", f.Number))
 		if err := s.Pack(f, dir); err != nil {
-			s.Say(fmt.Sprintf("finding %d has no folder to send: %s", f.Number, humanize.OneLine(err)))
+			s.Say(fmt.Sprintf("could not package finding %d for sending: %s", f.Number, humanize.OneLine(err)))
 			continue
 		}
 		f.Send = dir

@@ -190,7 +190,7 @@ func (s *State) concluded(interrupted bool) summary.Summary {
 func (s *State) Save() {
 	result := s.concluded(true)
 	if err := result.Write(s.Dir); err != nil {
-		s.Say("the summary is not saved yet: " + humanize.OneLine(err))
+		s.Say("could not save the summary yet: " + humanize.OneLine(err))
 	}
 }
 
@@ -198,24 +198,24 @@ func (s *State) Save() {
 func closingTime(total time.Duration) time.Duration { return min(10*time.Second, total/8) }
 
 // ErrNoFirstRun says that the first run had no time to end.
-var ErrNoFirstRun = errors.New("the hunt ended during its first run, which has no faults; " +
-	"if the system needs so long to build and start, give more time with --for")
+var ErrNoFirstRun = errors.New("the hunt ended during its first, fault-free run; " +
+	"if the system takes this long to build and start, raise --for")
 
 // RunFirst executes the run without faults. It builds what the other runs need, and shows whether the system and its client work at all.
 func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide application.Guide) (*Outcome, error) {
-	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
+	s.Say("building the system and its clients, and checking them without faults; this can take minutes")
 	o := s.Run(ctx, Outcome{Run: schedule.Schedule{Seed: s.Seed, Load: load, End: time.Second}, Label: "no faults", Guide: guide})
 	s.Summary.System = o.System
 	s.Summary.Backend = o.Backend
 
 	switch {
 	case o.IsWrong() && o.brokeOff():
-		return o, fmt.Errorf("the search could not begin, because the nodes did not form a cluster; see %s", o.Dir)
+		return o, fmt.Errorf("the hunt could not start, because the nodes did not form a cluster; see %s", o.Dir)
 	case o.IsWrong(): // a finding, and the search may show others
 	case o.Err != nil:
 		return o, o.Err
 	case o.wasLooping():
-		return o, fmt.Errorf("the hunt ended during its first run, which has no faults: %s; see %s", o.loop(), o.Dir)
+		return o, fmt.Errorf("the hunt ended during its first, fault-free run: %s; see %s", o.loop(), o.Dir)
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, diagnosis.Exception.MayStall): // a bug, and no wrong setup
@@ -273,7 +273,7 @@ func (s *State) fitWorkers(exclusive string) string {
 // ReadCode reads the source at the start of the hunt, because the user may edit it later.
 func (s *State) ReadCode(ctx context.Context, run string) error {
 	if s.Packages == nil {
-		return errors.New("needs a program in Go, and --backend virtual --cover")
+		return errors.New("needs a Go program and --backend virtual --cover")
 	}
 
 	dirs, err := s.Packages(ctx)
@@ -302,6 +302,6 @@ func (s *State) NoteBroken() {
 		s.End()
 	case s.Broken == summary.BrokenMax/2 && s.Workers > 1:
 		s.Workers = 1
-		s.Say("several runs could not be executed; for now, one run at a time")
+		s.Say("several runs failed to execute; slowing down to one run at a time")
 	}
 }

@@ -108,7 +108,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 		o.Err = nil
 	case o.Interrupted: // only a run that the hunt itself has ended may be tried again without a limit
 		o.Interrupted = false
-		o.Err = errors.New("another program has interrupted the run")
+		o.Err = errors.New("another program interrupted the run")
 	}
 	s.weigh(&o)
 
@@ -257,7 +257,7 @@ func (s *State) Release(o *Outcome) {
 		return
 	}
 	if err := os.RemoveAll(o.parent); err != nil {
-		s.Say("not removed: " + humanize.OneLine(err))
+		s.Say("could not remove a run: " + humanize.OneLine(err))
 	}
 }
 

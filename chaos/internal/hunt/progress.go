@@ -82,7 +82,7 @@ func (s *State) SetStatus(status string) {
 
 // follow returns the writer for the output of a run, which the hunt interrupts after `left`.
 func (p *progress) follow(o *Outcome, left time.Duration) (output io.Writer, ended func()) {
-	about := cmp.Or(humanize.Shorten(o.Label, summary.LineMax/2), "examines a violation")
+	about := cmp.Or(humanize.Shorten(o.Label, summary.LineMax/2), "examining a violation")
 	run := &followed{name: fmt.Sprintf("run %s (%s)", filepath.Base(o.parent), about), until: time.Since(p.began) + left}
 
 	p.mu.Lock()
@@ -107,18 +107,18 @@ func (p *progress) remind() {
 		return
 	}
 	if p.show != nil {
-		said := "first run: " + cmp.Or(humanize.Shorten(p.runs[0].output.String(), summary.LineMax), "it prepares its start")
+		said := "first run: " + cmp.Or(humanize.Shorten(p.runs[0].output.String(), summary.LineMax), "starting")
 		p.show(fmt.Sprintf("%6s  %s", time.Since(p.began).Round(time.Second), cmp.Or(p.status, said)))
 		return
 	}
 
-	p.print(fmt.Sprintf("%6s  waiting for %s, at most until %v", time.Since(p.began).Round(time.Second),
+	p.print(fmt.Sprintf("%6s  waiting for %s, until %v at the latest", time.Since(p.began).Round(time.Second),
 		humanize.Count(len(p.runs), "run"), p.runs[0].until.Round(time.Second)))
 	if p.status != "" {
 		p.print(document.Indent + p.status)
 	}
 	for _, run := range p.runs {
-		said := cmp.Or(run.output.String(), "it prepares its start")
+		said := cmp.Or(run.output.String(), "starting")
 		p.print(document.Indent + run.name + ": " + humanize.Shorten(said, summary.LineMax))
 	}
 }

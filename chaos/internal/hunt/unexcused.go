@@ -117,7 +117,7 @@ func (s *State) addDeadFunctions(o *Outcome) {
 	}
 
 	for _, name := range o.Calls.DeadFunctions() {
-		reason := name + " has not succeeded in it; the last error: " + o.Calls[name].Error
+		reason := name + " never succeeded; last error: " + o.Calls[name].Error
 		u := summary.Undecided{Outcome: summary.Partly, Runs: 1, Check: name, Reason: reason, Dir: o.Dir, Unexcused: true}
 		o.Kept = !s.Summary.JoinUndecided(u) || o.Kept
 	}

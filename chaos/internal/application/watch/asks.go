@@ -94,7 +94,7 @@ func (c *container) judgeAsks(m moment) (missing string, overdue trouble) {
 			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
 				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
 			if ask.Shape != 0 {
-				detail += "; it has several requests with this name, and one of them has ceased"
+				detail += "; it has several requests with this name, and one of them has stopped"
 			}
 			sign := application.Sign{Server: ask.Server, Ask: ask.Message, Shape: ask.Shape}
 			return missing, m.weakTrouble(application.Stalls, detail, m.groupBegan, sign)
@@ -130,8 +130,8 @@ func (c *container) ceasedAsks(m moment) (all []suspicion) {
 			continue
 		}
 
-		text := fmt.Sprintf("no longer sends %s to %s, as it does again and again without faults; "+
-			"if this is work on a timer, an invariant in `eventually` would decide", ask.Message, ask.Server)
+		text := fmt.Sprintf("no longer sends %s to %s, as it does repeatedly without faults; "+
+			"if this is scheduled work, add an `eventually` invariant to check it", ask.Message, ask.Server)
 		s := suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}}
 		if !slices.Contains(all, s) { // several shapes have one name
 			all = append(all, s)

@@ -121,8 +121,8 @@ func (c *container) excuseUnused(f fleet, began time.Time) (suspected []suspicio
 
 		l.excused = true
 		if !habit.Loaded && !f.takenOver(c, habit, began, true) { // the few requests so far may have needed no such connection
-			text := "has not used its connection to " + habit.String() + " since its start, although no fault had begun; " +
-				"it did so in another copy, so it may lose a race at its start"
+			text := "has not used its connection to " + habit.String() + " since it started, even before any fault; " +
+				"it did so in another copy, so it may have a startup race"
 			suspected = append(suspected, c.excuse(l, 0, text))
 		}
 	}

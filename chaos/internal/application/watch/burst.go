@@ -82,8 +82,8 @@ func judgeBurst(number int, result burst.Result, service string, now time.Time) 
 		v.recovery = recovery{wait: wait{fault: number, since: now}, troubles: []trouble{{behind, now}}}
 
 	case burst.LockedOut:
-		v.suspicions.add(number, whole, "still refuses the load as too frequent, minutes after a burst; a quota may do so, but so does a "+
-			"limiter that has lost its slots; raise the quota, or set --not-promised burst")
+		v.suspicions.add(number, whole, "still rate-limits the load minutes after a burst; this may be a quota, or a "+
+			"limiter that leaked its slots; raise the quota, or set --not-promised burst")
 	}
 	return v
 }
@@ -108,7 +108,7 @@ func (b *bursts) excuseRefusal(l *load, a wait, serverErred bool) (found suspici
 	isRefused := l.failed.After(a.limit) && !breakdown.MatchString(l.problem) && !serverErred
 	if b.requests > 0 && isRefused && !b.lockedOut {
 		b.lockedOut = true
-		found.add(a.fault, whole, "still refuses the load after a burst, but with no server error; the burst may have used up a stock or a "+
+		found.add(a.fault, whole, "still rejects the load after a burst, though not with a server error; the burst may have used up a stock or a "+
 			"quota; raise that, or set --not-promised burst")
 	}
 	return found

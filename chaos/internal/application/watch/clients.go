@@ -268,7 +268,7 @@ func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return fmt.Errorf("%s, although no fault has begun; %s", failing.trouble(), failing.advice())
+	return fmt.Errorf("%s, even before any fault; %s", failing.trouble(), failing.advice())
 }
 
 // awaitSecondFailure prolongs the warm-up of a load that has failed between successes, until it fails again or is no longer flaky. A flaky
@@ -282,9 +282,9 @@ func (w *Watch) awaitSecondFailure(ctx context.Context) {
 // advice names the usual causes of a load that has never worked. A shell exits with 126 or 127 if it cannot start a program.
 func (l *load) advice() string {
 	if l.exit == 126 || l.exit == 127 {
-		return fmt.Sprintf("the image of %s must have each program, and a script needs its run bit and line ends without CR", l.Service)
+		return fmt.Sprintf("the image of %s must contain every command, and a script must be executable and have LF line endings", l.Service)
 	}
-	return fmt.Sprintf("it runs in a container beside %s, so it reaches services by their names, and not as localhost", l.Service)
+	return fmt.Sprintf("it runs in its own container next to %s, so address services by name, not as localhost", l.Service)
 }
 
 // pauseLoad begins no further execution of a load, and waits for those that run. It kills the ones that hang.

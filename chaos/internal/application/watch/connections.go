@@ -219,7 +219,7 @@ func (c *container) judgeConnections(m moment) (found condition, excused []suspi
 		case habit.Loaded && c.looked.Sub(m.asked) < min(m.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
 		case m.isServer(c) && m.takenOver(c, habit, lately, true):
 			excused = append(excused, c.excuse(l, m.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
-				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide"))
+				"either its clients prefer that replica, or its consumer is dead; add an invariant in this service to find out"))
 		default:
 			found.trouble = c.disconnected(m, habit)
 			return found, excused

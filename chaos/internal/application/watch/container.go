@@ -198,13 +198,13 @@ func (w *Watch) lookAtProcess(c *container, state containers.State, began time.T
 	case state.Paused:
 		return sight{application.Paused, "is paused"}
 	case state.Restarting:
-		return sight{application.Restarts, fmt.Sprintf("restarts again and again; its last exit code was %d", state.Exit)}
+		return sight{application.Restarts, fmt.Sprintf("keeps restarting; its last exit code was %d", state.Exit)}
 	case !state.Running:
 		return w.lookAtEnded(c)
 	case restarted:
-		return sight{application.Restarts, "restarts again and again"}
+		return sight{application.Restarts, "keeps restarting"}
 	case w.awaitsEnd(c):
-		return sight{application.Starting, "looks like a job, and has not ended yet"}
+		return sight{application.Starting, "looks like a job and has not exited yet"}
 	}
 	return sight{}
 }
@@ -258,11 +258,11 @@ func (w *Watch) lookAtEnded(c *container) sight {
 	case c.struck:
 		return sight{application.Down, "is stopped by the fault"}
 	case state.Exit == 0 && !state.Policy:
-		return sight{application.Down, "has ended with exit code 0, and nothing starts it again"}
+		return sight{application.Down, "exited with code 0, and nothing restarts it"}
 	case state.Policy:
-		return sight{application.Down, fmt.Sprintf("has ended with exit code %d, and its restart policy does not start it again", state.Exit)}
+		return sight{application.Down, fmt.Sprintf("exited with code %d, and its restart policy does not restart it", state.Exit)}
 	}
-	return sight{application.Down, fmt.Sprintf("has ended with exit code %d, and has no restart policy", state.Exit)}
+	return sight{application.Down, fmt.Sprintf("exited with code %d and has no restart policy", state.Exit)}
 }
 
 func (w *Watch) hostsLoad(service string) bool {

@@ -37,13 +37,13 @@ func read(out containers.Output, calm bool) (violation, problem string) {
 
 	switch {
 	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed
-		return "", "it printed to standard error during a fault: " + application.Shorten(stderr)
+		return "", "it printed to stderr during a fault: " + application.Shorten(stderr)
 	case stdout != "" && (out.Exit == 0 || out.Exit == 1 && stderr == "" && calm):
 		return stdout, ""
 	case out.Exit != 0:
 		return "", exitText(out)
 	case stderr != "": // the exit code of a pipeline hides the failure of its first program
-		return "", "it printed only to standard error (if this is harmless, add 2>/dev/null): " + application.Shorten(stderr)
+		return "", "it printed only to stderr (if this is harmless, add 2>/dev/null): " + application.Shorten(stderr)
 	}
 	return "", ""
 }

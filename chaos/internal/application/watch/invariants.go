@@ -128,7 +128,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	return i.note(found, problem, began)
 }
 
-var errDisturbed = errors.New("its service did not run")
+var errDisturbed = errors.New("its service was not running")
 
 // tryIn returns what an invariant newly prints in one container, or why it has no result.
 func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (result, error) {
@@ -143,7 +143,7 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (resul
 		return result{}, errDisturbed
 	}
 
-	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %v", timeout))
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it timed out after %v", timeout))
 	defer cancel()
 	out, err := w.execute(limited, i, host)
 

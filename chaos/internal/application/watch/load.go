@@ -165,7 +165,7 @@ func (l *load) troubles(a wait) (all []trouble) {
 
 func loadDetail(problem string) string {
 	if problem == "" {
-		return "does not end"
+		return "does not finish"
 	}
 	return "fails with " + problem
 }
@@ -174,7 +174,7 @@ func loadDetail(problem string) string {
 // several requests must also get its turn.
 func (l *load) grace() time.Duration { return 4*l.longest + 2*l.round }
 
-var errAbandoned = errors.New("inconclusive: the lab has killed the command, which did not end")
+var errAbandoned = errors.New("inconclusive: the lab killed the command because it did not finish")
 
 // abandonRuns kills the executions that began before a time, if they have had `patience` since then beside their usual time. A client
 // without a timeout may wait for ever for an answer that a fault has swallowed, which is no mistake of the application.

@@ -408,7 +408,7 @@ func (l *logBook) judge(m moment, looked time.Time, quietTime time.Duration, ser
 			continue
 		}
 
-		found.missing = "has logged: " + application.Shorten(s.example)
+		found.missing = "logged: " + application.Shorten(s.example)
 		if s.count >= repeatsMin && s.last.After(m.weakLimit()) {
 			detail := fmt.Sprintf("keeps logging a new error, %s in %v: %s", humanize.Count(s.lines, "time"),
 				s.last.Sub(s.first).Round(time.Second), application.Shorten(s.example))

@@ -52,7 +52,7 @@ func (l *trialLog) suspectHung(f fleet, all *suspicions) {
 			continue
 		}
 
-		const text = "has not given up a silent connection, which may thus block a request or a thread for good; " +
+		const text = "never gave up on a silent connection, which may block a request or thread forever; " +
 			"give it a timeout or a heartbeat, or with libpq a tcp_user_timeout"
 		all.add(trial.Number, c.state.Service, text)
 	}

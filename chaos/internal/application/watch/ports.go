@@ -89,7 +89,7 @@ func judgeAnswer(answer application.Answer, usual application.Port) sight {
 	if now.Answer.AsGoodAs(usual.Answer) {
 		return sight{}
 	}
-	return sight{application.Refuses, fmt.Sprintf("%s at port %d; without faults, it %s", now.Says(), usual.Number, usual.Says())}
+	return sight{application.Refuses, fmt.Sprintf("%s on port %d; without faults, it %s", now.Says(), usual.Number, usual.Says())}
 }
 
 func schemeOf(p application.Port) scheme {
@@ -113,7 +113,7 @@ func (w *Watch) learnPort(ctx context.Context, c *container, endpoint string, be
 		w.showsSign(c, askedBefore)
 	}
 	if !port.Answer.Serves() && w.baseline == nil && w.patient() {
-		return sight{application.Starting, fmt.Sprintf("%s at port %d", port.Says(), port.Number)}
+		return sight{application.Starting, fmt.Sprintf("%s on port %d", port.Says(), port.Number)}
 	}
 	return sight{}
 }
@@ -180,7 +180,7 @@ func (c *container) judgeListeners(t timeline, f fleet) sight {
 		// In a new copy, another replica may lead. fixBaseline then forgets the port.
 		givenUp := t.fixed.IsZero() && c.looked.Sub(t.began) > t.bound
 		if !slices.Contains(c.listening, port) && !givenUp && !f.listenerHasMoved(port) {
-			return sight{application.Refuses, fmt.Sprintf("does not listen at port %d; without faults, it does", port)}
+			return sight{application.Refuses, fmt.Sprintf("does not listen on port %d; without faults, it does", port)}
 		}
 	}
 	return sight{}
@@ -208,7 +208,7 @@ func (c *container) awaitExposed(patient bool) sight {
 	})
 
 	if len(c.unopened) > 0 && patient {
-		return sight{application.Starting, fmt.Sprintf("does not listen at its exposed port %d", c.unopened[0])}
+		return sight{application.Starting, fmt.Sprintf("does not listen on its exposed port %d", c.unopened[0])}
 	}
 	return sight{}
 }

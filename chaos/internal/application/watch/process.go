@@ -90,7 +90,7 @@ func (w *Watch) noteExit(exit containers.Exit) {
 	if c == nil || signal == "" || c.crash.Symptom != "" || w.isOutside(c) {
 		return
 	}
-	c.crash = c.trouble(application.Crashes, fmt.Sprintf("has crashed with %s (exit code %d)", signal, exit.Code), exit.At)
+	c.crash = c.trouble(application.Crashes, fmt.Sprintf("crashed with %s (exit code %d)", signal, exit.Code), exit.At)
 }
 
 // judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.
@@ -114,7 +114,7 @@ func (c *container) judgeRestarts(m moment) condition {
 	found.missing = "has restarted, and must keep running"
 	endedAgain := last.at.After(m.limit) || (c.state.Restarting && m.now.After(m.limit))
 	if len(restarts) >= 2 && endedAgain && !c.isDown() {
-		detail := fmt.Sprintf("restarts without end: %d times since the heal; its last process lived for %v",
+		detail := fmt.Sprintf("is crash-looping: %d restarts since the heal; its last process lived for %v",
 			len(restarts), humanize.Duration(last.life))
 		found.trouble = m.weakTrouble(application.Restarts, detail, c.loopBegan(), application.Sign{Life: last.life})
 	}

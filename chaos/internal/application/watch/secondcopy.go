@@ -32,7 +32,7 @@ type secondCopy struct {
 // fault, a container of the service, and whether the service may be meant to run alone.
 func (w *Watch) TrySecondCopy(ctx context.Context, planned steps.SecondCopy, r steps.Replicas) (steps.SecondCopy, error) {
 	if err := w.listener.Err(); err != nil {
-		return planned, fmt.Errorf("the lab does not see the messages between the services: %w", err)
+		return planned, fmt.Errorf("the lab cannot see the messages between services: %w", err)
 	}
 	project, release := w.newProject()
 	defer release()
@@ -46,7 +46,7 @@ func (w *Watch) TrySecondCopy(ctx context.Context, planned steps.SecondCopy, r s
 	isAlone := w.striking == 1
 	w.mu.Unlock()
 	if !isAlone {
-		return planned, errors.New("another fault is in force; plan second-copy a second or more after its end")
+		return planned, errors.New("another fault is active; schedule second-copy at least a second after it ends")
 	}
 
 	err := s.run(ctx)

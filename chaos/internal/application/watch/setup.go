@@ -12,7 +12,7 @@ func (w *Watch) setUp(ctx context.Context) error {
 	w.mu.Lock()
 	patience := w.patience()
 	w.mu.Unlock()
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no end within %v; raise --start-within", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v; raise --start-within", patience))
 	defer cancel()
 
 	for _, command := range w.system.Setup {
@@ -26,10 +26,10 @@ func (w *Watch) setUp(ctx context.Context) error {
 			err = context.Cause(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("the setup in %s has no result: %w", command.Service, err)
+			return fmt.Errorf("the setup in %s did not finish: %w", command.Service, err)
 		}
 		if out.Exit != 0 {
-			return fmt.Errorf("the setup in %s fails with %s", command.Service, exitText(out))
+			return fmt.Errorf("the setup in %s failed with %s", command.Service, exitText(out))
 		}
 	}
 	return nil

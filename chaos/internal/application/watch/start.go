@@ -56,14 +56,14 @@ func (w *Watch) checkProbes() error {
 			return c.state.Service == probe.Service && hasPort
 		}
 		if !slices.ContainsFunc(w.containers, publishes) {
-			return fmt.Errorf("%w: the probe %s fits no published port of %s; name a port as the container sees it",
+			return fmt.Errorf("%w: the probe %s matches no published port of %s; use the container's port number",
 				control.ErrOption, probe.Path, probe.Service)
 		}
 	}
 	return nil
 }
 
-var errAllEnded = fmt.Errorf("%w: all containers of the project have ended, so there is nothing to test", control.ErrOption)
+var errAllEnded = fmt.Errorf("%w: all of the project's containers have exited, so there is nothing to test", control.ErrOption)
 
 // baselineBounds limits the watch of a project that always shows something new, such as random words in its log.
 const baselineBounds = 4
@@ -179,15 +179,15 @@ func (w *Watch) brokenAtStart(timedOut bool) error {
 		}
 		hasEnded := c.symptom == application.Down || c.symptom == application.Restarts
 		if hasEnded && c.log.latest != "" {
-			symptoms = append(symptoms, "its last line is: "+humanize.Printable(application.Shorten(c.log.latest)))
+			symptoms = append(symptoms, "its last log line: "+humanize.Printable(application.Shorten(c.log.latest)))
 		}
 	}
-	advice := "see nodes/*/log in the directory of the run"
+	advice := "see nodes/*/log in the run directory"
 	if timedOut {
 		advice += "; if it is only slow, raise --start-within"
 	}
 	return fmt.Errorf("the application does not work without faults: %s; %s",
-		cmp.Or(strings.Join(symptoms, "; "), "its services fail from time to time"), advice)
+		cmp.Or(strings.Join(symptoms, "; "), "its services fail intermittently"), advice)
 }
 
 // warmUpMin is the time in which the Watch learns what the services do under the load.

@@ -177,7 +177,7 @@ func (w *Watch) endSingle() {
 // TryStep executes a strike, or the same fault at all steps of its request. `remark` says why it does the latter.
 func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) (trials []steps.Trial, remark string, _ error) {
 	if err := w.listener.Err(); err != nil {
-		return nil, "", fmt.Errorf("the lab does not see the messages between the services: %w", err)
+		return nil, "", fmt.Errorf("the lab cannot see the messages between services: %w", err)
 	}
 	project, release := w.newProject()
 	defer release()

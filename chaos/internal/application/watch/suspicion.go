@@ -50,8 +50,8 @@ func (all *suspicions) addIdle(f fleet, fault int) {
 				continue
 			}
 
-			text := fmt.Sprintf("has not opened its idle connection to %s again; a pool may wait for the next request, but a consumer "+
-				"would be dead; a load that makes %s use %s would decide", habit, c.state.Service, habit.Server)
+			text := fmt.Sprintf("has not reopened its idle connection to %s; a pool may wait for the next request, but a consumer "+
+				"would be dead; add a load that makes %s use %s to find out", habit, c.state.Service, habit.Server)
 			s := suspicion{application.Suspicion{Fault: fault, Container: c.name, Text: text}, c, l, c.state.Started}
 			*all = append(*all, s)
 		}

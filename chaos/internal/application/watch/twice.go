@@ -119,6 +119,6 @@ func (t twice) checkInvariants(ctx context.Context) {
 
 // suspectRepetition returns the suspicion about a service whose repeated request has broken an invariant.
 func suspectRepetition(invariant string) string {
-	return fmt.Sprintf("does not know a request that comes again after its end: that breaks the invariant %q, which this copy "+
+	return fmt.Sprintf("does not recognize a repeat of a completed request: that breaks the invariant %q, which this copy "+
 		"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", invariant)
 }

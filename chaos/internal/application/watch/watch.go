@@ -189,11 +189,11 @@ func (w *Watch) Waits() string {
 	text := strings.Join(parts, "; ")
 	switch {
 	case w.ready.IsZero():
-		return cmp.Or(text, "all must work for "+steady.String()) + within(w.began.Add(w.patience()))
+		return cmp.Or(text, "all services must stay up for "+steady.String()) + within(w.began.Add(w.patience()))
 	case w.baseline == nil:
 		left := time.Until(w.baselineEnd()).Round(time.Second)
 		if left <= 0 {
-			return cmp.Or(text, "a connection or a log line may be on a timer, and must come once more")
+			return cmp.Or(text, "a connection or a log line may be on a timer, and must recur")
 		}
 		return cmp.Or(text, fmt.Sprintf("%v more, if it shows nothing new", left))
 	case w.waiting != nil && text != "":

@@ -222,11 +222,11 @@ func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion)
 func doubtAbout(d tap.Difference) string {
 	switch {
 	case d.Repeated:
-		return "the request came twice, which may be meant to count twice; an invariant in `always` would decide"
+		return "the request was sent twice, and may be meant to count twice; add an `always` invariant to find out"
 	case d.Doubled:
-		return "this may be harmless; an invariant in `always` would decide"
+		return "this may be harmless; add an `always` invariant to find out"
 	}
-	return "the write may be optional, or come later; an invariant in `eventually` would decide"
+	return "the write may be optional or delayed; add an `eventually` invariant to find out"
 }
 
 // faultAround returns the number of the fault that has probably met a request, or 0.

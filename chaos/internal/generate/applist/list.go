@@ -64,7 +64,7 @@ func New(subject Subject) (*List, error) {
 	case len(l.Entries) > 0 || subject.Unseen && fitsLinks:
 		return l, nil
 	case fitsLinks && l.Known.Untapped == "":
-		return nil, fmt.Errorf("%w: the settings leave only faults of connections and steps, and the run without faults has shown none; "+
+		return nil, fmt.Errorf("%w: the settings leave only connection and step faults, but the fault-free run showed no connections or steps; "+
 			"add a load to x-raftlab", scope.ErrNothing)
 	}
 	return nil, scope.Nothing(l.Gaps())
@@ -275,7 +275,7 @@ func (l *List) Gaps() (gaps []scope.Gap) {
 	if l.wantsSteps() {
 		gaps = append(gaps, l.stepGaps()...)
 	}
-	return append(gaps, scope.Gap{What: "faults of disks, clocks, memory and names", Why: "a hunt of an application tries them only if --faults names them"})
+	return append(gaps, scope.Gap{What: "faults of disks, clocks, memory and names", Why: "an application hunt injects them only if --faults lists them"})
 }
 
 // Kinds returns the types of faults in the list, sorted.

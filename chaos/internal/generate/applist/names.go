@@ -16,22 +16,22 @@ const eachConnection = "each connection"
 
 // Faults has all of them.
 var Faults = append([]Fault{
-	{"kill", "each service", "SIGKILL to all replicas, and a start after 3 s"},
-	{"stop", "each service", "SIGTERM to all replicas, and a start after 1 s"},
-	{"pause", "up to three replicas of each service", "the processes stand still for 5 s"},
-	{"new-address", "each server", "a restart with another IP address"},
-	{"long-kill", "each server", "SIGKILL, and a start after 65 s"},
-	{"long-pause", "each service with a load; otherwise each that is no server", "one replica stands still for 65 s"},
-	{"busy-stop", "each service, with a load", "a stop under 24 requests at once"},
-	{"busy-kill", "each server, with a load", "a pause of 5 s under 24 requests at once, and then SIGKILL"},
-	{"burst", "the load, unless it has one client", "a short overload; the load then goes on, and the backlog must fall"},
+	{"kill", "each service", "SIGKILL to all replicas, and a restart after 3 s"},
+	{"stop", "each service", "SIGTERM to all replicas, and a restart after 1 s"},
+	{"pause", "up to three replicas of each service", "the processes are paused for 5 s"},
+	{"new-address", "each server", "a restart with a new IP address"},
+	{"long-kill", "each server", "SIGKILL, and a restart after 65 s"},
+	{"long-pause", "each service with a load; otherwise each that is not a server", "one replica is paused for 65 s"},
+	{"busy-stop", "each service, with a load", "a stop under 24 concurrent requests"},
+	{"busy-kill", "each server, with a load", "a pause of 5 s under 24 concurrent requests, and then SIGKILL"},
+	{"burst", "the load, unless it has one client", "a short overload; the load then continues, and the backlog must shrink"},
 	{secondCopy, "each service with replicas, or without data of its own", "two containers race at each write; then one gets SIGTERM during a request"},
 
 	{"reset", eachConnection, "the connection gets a TCP reset"},
 	{"cut", eachConnection, "all packets are dropped for 5 s"},
 	{"long-cut", eachConnection, "all packets are dropped for 65 s"},
 	{"early-start", eachConnection, "both ends are killed, and the client starts before its server"},
-	{"hidden-restart", eachConnection, "the server restarts during a cut, so that the client is not told"},
+	{"hidden-restart", eachConnection, "the server restarts during a partition, so the client is not notified"},
 }, faultsAtSteps()...)
 
 // faultsAtSteps describes the result of strikesAt.
@@ -40,8 +40,8 @@ func faultsAtSteps() (all []Fault) {
 		all = append(all, Fault{t.Name, "steps", t.What})
 	}
 	return append(all,
-		Fault{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
-		Fault{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"})
+		Fault{"step-reset-often", "steps", "ten consecutive requests lose this message to a reset"},
+		Fault{"step-long-late", "steps", "the message arrives just after a caller has given up, or after 65 s"})
 }
 
 // OwnNames returns the names that only the list of an application has. The others are types of faults too.

@@ -20,7 +20,7 @@ import (
 
 // This file applies --faults, --not-promised and --outside to the list of an application.
 
-const outside = "the lab stops no service that is outside"
+const outside = "the lab never stops a service marked as outside"
 
 // listedItem splits an element of Only such as "kill" or "kill db". It returns false for a type or a fault of schedules.
 func listedItem(text string) (name, service string, isListed bool) {
@@ -56,7 +56,7 @@ func (l *List) checkOnly() error {
 			continue
 		case !slices.Contains(fault.Kinds(), fault.Kind(name)) && name != kill:
 			all := append(OwnNames(), humanize.Strings(fault.Kinds())...)
-			return fmt.Errorf("%q is no fault; %s", name, suggest.Hint(name, all, "use a name such as kill, reset, long-cut or step"))
+			return fmt.Errorf("%q is not a fault; %s", name, suggest.Hint(name, all, "use a name such as kill, reset, long-cut or step"))
 		}
 
 		whole, err := fault.ParseFault(text)

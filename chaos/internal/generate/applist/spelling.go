@@ -106,7 +106,7 @@ func spell(item string, known *application.Record) ([]schedule.Event, error) {
 	}
 	isOfLink := func(f Fault) bool { return f.Name == name && f.Where == eachConnection }
 	if isLink && !slices.ContainsFunc(Faults, isOfLink) {
-		return nil, fmt.Errorf("%s hits a service, and not a connection", name)
+		return nil, fmt.Errorf("%s applies to a service, not a connection", name)
 	}
 
 	events := listedEvents(name, targetOf(server, known), targetOf(client, known))
@@ -182,7 +182,7 @@ func ForCluster(items []string) (spelt []string, _ error) {
 		first := events[0]
 		switch {
 		case len(events) > 1 || first.For >= application.Long || needsCrowd(name):
-			return nil, fmt.Errorf("the hunt of a cluster draws lengths, overlaps and loads by itself; in place of %s, write %s, "+
+			return nil, fmt.Errorf("a cluster hunt picks durations, overlaps and loads itself; instead of %s, write %s, "+
 				"or use `%s run --faults %[1]s`", name, first.Fault.Kind, ownname.Command())
 		case where == "" && len(first.Fault.Params) == 0:
 			spelt = append(spelt, string(first.Fault.Kind))

@@ -152,16 +152,16 @@ func (l *List) stepGaps() (gaps []scope.Gap) {
 	for _, request := range l.Steps().Requests {
 		varying += request.Varying
 	}
-	why := "steps are the messages that each execution of a request sends, so they lack its other paths, the setup of pooled connections, " +
-		"messages inside one container or after a job of over 10 s, and faults during a recovery; a start gets kills only after the writes " +
-		"that a restart repeats, and a container that ends by itself gets none; give each path a named request in the load"
+	why := "steps are the messages that a request sends every time, so they exclude its other code paths, connection pool setup, " +
+		"messages inside one container or after a job of over 10 s, and faults during recovery; at startup, a container is killed only after writes " +
+		"that a restart repeats, and never if it exits on its own; give each path a named request in the load"
 	if varying > 0 {
-		why += "; " + humanize.Count(varying, "message") + " came only once"
+		why += "; " + humanize.Count(varying, "message") + " occurred only once"
 	}
 	gaps = append(gaps, scope.Gap{What: "messages that are no steps", Why: why})
 
 	if slices.ContainsFunc(l.Steps().All(), func(s steps.Listed) bool { return s.Opaque }) {
-		gaps = append(gaps, scope.Gap{What: "the names of some steps", Why: "under TLS or an unknown protocol, a step has only its size; test without TLS"})
+		gaps = append(gaps, scope.Gap{What: "the names of some steps", Why: "with TLS or an unknown protocol, only a step's size is known; test without TLS"})
 	}
 	return gaps
 }

@@ -123,9 +123,9 @@ const (
 // Word returns the status as the console and the pages show it.
 func (s Status) Word() string {
 	switch s {
-	case Untried:
+	case Untried, NotObserved:
 		return "not covered"
-	case NoResult, NotReached:
+	case NoResult, NotReached, Suspected:
 		return "inconclusive"
 	}
 	return string(s)

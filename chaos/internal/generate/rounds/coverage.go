@@ -48,7 +48,7 @@ func (c *Coverage) String() string {
 		reached = "at least " + reached
 	}
 
-	text := fmt.Sprintf("%s reached %s of %s of situations", humanize.Count(c.Rounds, "try"), reached, humanize.Count(c.Pairs, "pair"))
+	text := fmt.Sprintf("%s reached %s of %s of situations", humanize.Count(c.Rounds, "attempt"), reached, humanize.Count(c.Pairs, "pair"))
 	if len(c.Earlier) > 0 {
 		text += fmt.Sprintf("; earlier hunts reached %s more", humanize.Thousands(len(c.Earlier)))
 	}

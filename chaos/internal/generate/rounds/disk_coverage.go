@@ -144,8 +144,8 @@ func (c *DiskCoverage) WithoutNames() *DiskCoverage {
 
 func (c *DiskCoverage) String() string {
 	if c.Calls == 0 {
-		return humanize.Count(c.Trials, "try") + " saw no call with which the store changes a file"
+		return humanize.Count(c.Trials, "attempt") + " saw no disk call that modifies a file"
 	}
-	return fmt.Sprintf("%s of %s tried; %s of %s of a fault, a call and a phase", humanize.Thousands(c.CallsTried),
+	return fmt.Sprintf("%s of %s tried; %s of %s of fault, call and phase", humanize.Thousands(c.CallsTried),
 		humanize.Count(c.Calls, "call"), humanize.Thousands(c.FaultsTried), humanize.Count(c.Faults, "combination"))
 }

@@ -12,7 +12,7 @@ var fewOperations = schedule.Load{Clients: 10, Keys: 4, Rate: 40, Calm: 30}
 // minorityFails has what each Raft must survive.
 var minorityFails = []Scenario{
 	{Name: "follower-down", Subject: Liveness, Source: paper + "§5.5",
-		Does: "a follower is killed; the others must go on committing",
+		Does: "a follower is killed; the others must keep committing",
 		lines: `
 			at 200ms crash follower for 2s
 			end 2.5s`},
@@ -22,7 +22,7 @@ var minorityFails = []Scenario{
 			at 200ms crash leader for 2s
 			end 2.5s`},
 	{Name: "leader-frozen", Subject: Liveness, Source: paper + "§5.2",
-		Does: "the leader is paused, so its connections stay open and answer nothing",
+		Does: "the leader is paused, so its connections stay open but unresponsive",
 		lines: `
 			at 200ms pause leader for 2s
 			end 2.5s`},
@@ -50,30 +50,30 @@ var minorityFails = []Scenario{
 // partialFailures has what the plain Raft of the paper need not survive.
 var partialFailures = []Scenario{
 	{Name: "partial-partition", Subject: Liveness, Source: thesis + "§4.2.3, §9.6",
-		Does: "the leader reaches some nodes no more, and one follower is a bridge that reaches all",
+		Does: "the leader is partitioned from some nodes, while one follower can still reach everyone",
 		lines: `
 			at 200ms bridge follower for 2s
 			end 2.5s`},
 	{Name: "leader-cannot-send", Subject: Liveness, Source: paper + "§5.2",
-		Does: "an asymmetric partition drops all that the leader sends",
+		Does: "an asymmetric partition drops everything the leader sends",
 		held: "mute:leader,serve:all",
 		lines: `
 			at 200ms one-way leader for 2s
 			end 2.5s`},
 	{Name: "leader-cannot-receive", Subject: Liveness, Source: thesis + "§6.2",
-		Does: "an asymmetric partition drops all that is sent to the leader",
+		Does: "an asymmetric partition drops everything sent to the leader",
 		held: "deaf:leader,serve:all",
 		lines: `
 			at 200ms one-way leader direction=in for 2s
 			end 2.5s`},
 	{Name: "follower-cannot-send", Subject: Liveness, Source: paper + "§5.5",
-		Does: "an asymmetric partition drops all that a follower sends",
+		Does: "an asymmetric partition drops everything a follower sends",
 		held: "mute:b,write:leader,wait:b,serve:all",
 		lines: `
 			at 200ms one-way follower for 2s
 			end 2.5s`},
 	{Name: "follower-cannot-receive", Subject: Liveness, Source: thesis + "§9.6",
-		Does: "an asymmetric partition drops all that is sent to a follower, which then begins elections",
+		Does: "an asymmetric partition drops everything sent to a follower, which then starts elections",
 		held: "deaf:b,write:leader,wait:b,serve:all",
 		lines: `
 			at 200ms one-way follower direction=in for 2s
@@ -84,7 +84,7 @@ var partialFailures = []Scenario{
 			at 200ms leave follower for 2s
 			end 2.5s`},
 	{Name: "leader-disk-hangs", Subject: Liveness, Source: thesis + "§10.2.1",
-		Does: "each fsync of the leader blocks, while its heartbeats may go on",
+		Does: "every fsync on the leader blocks, while its heartbeats may continue",
 		lines: `
 			at 200ms disk-hang leader for 2s
 			end 2.5s`},

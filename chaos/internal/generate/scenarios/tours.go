@@ -18,7 +18,7 @@ var tours = []Scenario{
 			at 13s wipe follower for 500ms
 			end 14s`},
 	{Name: "many-cuts", Subject: "network", tour: true,
-		Does: "the leader is cut off, paused, replaced and heard in only one direction, and connections break in the middle of messages",
+		Does: "the leader is isolated, paused, replaced and partitioned one way, and connections break mid-message",
 		load: bursts, lines: `
 			at 300ms partition leader for 2s
 			at 3s pause leader for 1.2s
@@ -31,7 +31,7 @@ var tours = []Scenario{
 			at 16s hold leader for 1.5s
 			end 18s`},
 	{Name: "many-leaders", Subject: "elections", tour: true,
-		Does: "one leader after the other is cut off or hears no reply, while most clients stay with it",
+		Does: "one leader after another is isolated or receives no replies, while most clients stay with it",
 		load: schedule.Load{Clients: 30, Keys: 12, Rate: 400, Calm: 40, AtLeader: 20}, lines: `
 			at 300ms partition leader for 1.8s
 			at 2.5s one-way leader direction=in for 1.8s
@@ -40,7 +40,7 @@ var tours = []Scenario{
 			at 8.5s partition leader for 1.8s
 			end 10.5s`},
 	{Name: "slow-nodes", Subject: "general", tour: true,
-		Does: "disks and links are so slow that requests time out on their way, and leaders change meanwhile",
+		Does: "disks and links are so slow that requests time out in flight, while leaders change",
 		load: bursts, lines: `
 			at 300ms disk-slow all delay=150ms for 2.5s
 			at 3.3s disk-slow leader delay=400ms for 1.2s
@@ -52,7 +52,7 @@ var tours = []Scenario{
 			at 15.5s disk-hang leader for 2s
 			end 18s`},
 	{Name: "many-power-cuts", Subject: "storage", tour: true,
-		Does: "nodes lose power in the middle of writes and of snapshots, and disks fill up or fail",
+		Does: "nodes lose power in the middle of writes and snapshots, and disks fill up or fail",
 		load: bursts, lines: `
 			at 300ms power-cut all for 200ms
 			at 2s power-cut all keep=some for 200ms
@@ -65,7 +65,7 @@ var tours = []Scenario{
 			end 13.5s`},
 	// The restart of the follower comes first, because it would cure a follower that an earlier transfer has left stuck.
 	{Name: "broken-snapshots", Subject: "snapshots", tour: true,
-		Does: "a follower needs a large snapshot, and its transfer breaks: by its own death, by that of the leader, and by a reset",
+		Does: "a follower needs a large snapshot, and the transfer is interrupted by killing the follower, killing the leader, and a reset",
 		load: schedule.Load{Clients: 15, Keys: 4, Rate: 120, ValueSize: 8 << 10}, lines: `
 			at 300ms pause follower for 2s
 			at 2.4s crash same for 200ms
@@ -76,21 +76,21 @@ var tours = []Scenario{
 			at 11.9s truncate same after=48KiB for 1s
 			end 15s`},
 	{Name: "lost-commands", Subject: "membership", tour: true,
-		Does: "a follower forwards the removal of a member over a slow link, and the leader is killed at each stage of its way",
+		Does: "a follower forwards a member removal over a slow link, and the leader is killed at each stage of the request",
 		load: schedule.Load{Clients: 10, Keys: 4, Rate: 60}, lines: `
 			at 100ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=160ms,serve:all,calm:b for 100ms
 			at 200ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=260ms,serve:all,calm:b for 100ms
 			at 300ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=360ms,serve:all,calm:b for 100ms
 			end 600ms`},
 	{Name: "long-isolation", Subject: "network", tour: true,
-		Does: "the leader, and then a follower, stay isolated until each timeout of their clients has passed; then the leader hangs as long",
+		Does: "the leader and then a follower stay isolated past every client timeout; then the leader is paused just as long",
 		load: schedule.Load{Clients: 24, Keys: 5, Rate: 60}, lines: `
 			at 500ms partition leader for 14s
 			at 16s partition follower for 14s
 			at 31s pause leader for 12s
 			end 43.5s`},
 	{Name: "churn-and-crashes", Subject: "membership", tour: true,
-		Does: "nodes join, leave and lose their data, and the leader fails while it changes the members",
+		Does: "nodes join, leave and lose their data, and the leader fails during a membership change",
 		load: bursts, lines: `
 			at 300ms add all for 900ms
 			at 2s remove leader for 900ms
@@ -103,7 +103,7 @@ var tours = []Scenario{
 	// In the next two, the pauses are longer than the time in which raftd guarantees to recover. So each node must serve before the next
 	// fault can cure it.
 	{Name: "many-handovers", Subject: "elections", tour: true,
-		Does: "the leadership is transferred back and forth, nodes stop with SIGTERM, and followers fail; the other nodes must serve throughout",
+		Does: "leadership is transferred back and forth, nodes stop with SIGTERM, and followers fail; the other nodes must serve throughout",
 		load: schedule.Load{Clients: 12, Keys: 3, Rate: 200, Calm: 20, AtLeader: 2}, lines: `
 			at 500ms transfer leader for 100ms
 			at 1.5s transfer leader for 100ms
@@ -117,7 +117,7 @@ var tours = []Scenario{
 			at 24.5s crash leader signal=TERM for 500ms
 			end 26s`},
 	{Name: "many-recoveries", Subject: "general", tour: true,
-		Does: "each kind of fault is followed by a pause, in which every node must serve again; first a leader restarts and is elected again",
+		Does: "each kind of fault is followed by a quiet period in which every node must recover; first, a leader restarts and is re-elected",
 		load: schedule.Load{Clients: 12, Keys: 3, Rate: 80, Calm: 15, AtLeader: 3}, lines: `
 			at 500ms chain all plan=write:b,write:c,restart:a,lead:a for 100ms
 			at 7s crash leader for 900ms

@@ -17,7 +17,7 @@ type Gap struct {
 // The values of Gap.Why for what the user has left out. NotPromised is only the beginning of one.
 const (
 	Unnamed     = "not in --faults"
-	NotPromised = "the settings say that the system does not promise "
+	NotPromised = "per the settings, the system does not guarantee "
 )
 
 // ErrNothing means that no fault is possible.

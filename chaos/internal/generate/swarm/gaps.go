@@ -60,7 +60,7 @@ func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []scope.G
 	}
 	if !s.Leader {
 		const why = "the system does not report its leader; " +
-			"add the function `status` to the client program, or in Go the method Inspect to the system"
+			"add the `status` operation to the client program or, in Go, an Inspect method to the system"
 		gaps = append(gaps, scope.Gap{What: "faults aimed at the leader, or just after an election", Why: why})
 	}
 	return gaps
@@ -119,7 +119,7 @@ func (s *Space) unwanted(kind fault.Kind) string {
 	case rule.optional != "":
 		return rule.optional
 	case len(rule.templates) == 0 && len(kind.Type().Draws) == 0:
-		return "needs parameters that only you know; give the whole fault in --faults"
+		return "needs parameters that only you know; spell out the fault in --faults"
 	}
 	return ""
 }

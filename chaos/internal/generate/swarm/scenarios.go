@@ -81,7 +81,7 @@ func (s *Space) lacksElections() string {
 	case s.NoFailover:
 		return "needs elections, and the settings say no-failover"
 	case len(s.Services) > 0 && !slices.Contains(s.Only, string(fault.Chain)):
-		return "a service beside the nodes may choose the leader; if the nodes elect it among themselves, hunt with --faults chain"
+		return "a service other than the nodes may choose the leader; if the nodes elect it among themselves, hunt with --faults chain"
 	}
 	return ""
 }

@@ -121,7 +121,7 @@ func New(subject Subject) (*Space, error) {
 
 	s.NotPromised = s.NotPromised.OfCluster()
 	if names := sets.Intersect(s.NotPromised, applist.OwnNames()); len(names) > 0 {
-		return nil, fmt.Errorf("%w: %s is a fault of applications; for a cluster, name a type of faults", ErrNotPromised, names[0])
+		return nil, fmt.Errorf("%w: %s applies only to applications; for a cluster, name a fault type", ErrNotPromised, names[0])
 	}
 	only, err := applist.ForCluster(s.Only)
 	if err != nil {

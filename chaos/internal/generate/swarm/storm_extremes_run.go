@@ -33,7 +33,7 @@ const BacklogValueSize = 64 << 10
 // NeverDrawn says what no hunt of a cluster tries by itself. A schedule can have the first three.
 const NeverDrawn = "values above 64 KiB, or more than a few MiB of state; " +
 	"links or disks so slow that plain Raft may stall, while the cluster must serve; more than five voters, unless the project has them; " +
-	"faults before the first election; nodes that lie"
+	"faults before the first election; Byzantine nodes"
 
 func allExtremes() (all []extreme) {
 	for _, e := range slices.Concat(extremeRuns...) {
@@ -110,7 +110,7 @@ func (d *stormDraft) lacks(e extreme) string {
 	case e.is(posixDisk) && slices.Contains(d.NotPromised, promise.PosixDisks):
 		return scope.NotPromised + promise.PosixDisks
 	case e.is(posixDisk) && d.JournalsNames && !d.Virtual && !d.PromisesPosixDisks:
-		return "only virtual time can tell whether a failure needs this disk; to try it all the same, use --promised " + promise.PosixDisks
+		return "only virtual time can tell whether a failure needs this disk; to test it anyway, use --promised " + promise.PosixDisks
 	}
 	return ""
 }

@@ -22,7 +22,7 @@ type typeRule struct {
 }
 
 const forgets = "a node that silently forgets durable data breaks Raft and Paxos, so a correct system may fail; " +
-	"name the fault in --faults if yours promises to survive it"
+	"name the fault in --faults if yours is meant to survive it"
 
 // types has more runs for the faults that appear in more reports of bugs: restarts, lost writes, and links that work in part.
 var types = map[fault.Kind]typeRule{
@@ -70,11 +70,11 @@ var types = map[fault.Kind]typeRule{
 	fault.Leave:      {weight: 2},
 	fault.Upgrade:    {templates: []string{"upgrade all"}, once: true},
 	fault.Rolling:    {templates: []string{"rolling all signal={KILL|TERM}"}},
-	fault.NewAddress: {optional: "is only for an application, because the clients of a cluster may have learnt the addresses"},
-	fault.Burst:      {optional: "is only for an application"},
-	fault.SecondCopy: {optional: "is only for an application"},
-	fault.AtStep:     {optional: "is only for an application"},
-	fault.Chain:      {optional: "is what the scenarios of the list consist of", templates: []string{"chain all"}},
+	fault.NewAddress: {optional: "applies only to applications, because a cluster's clients may have cached the addresses"},
+	fault.Burst:      {optional: "applies only to applications"},
+	fault.SecondCopy: {optional: "applies only to applications"},
+	fault.AtStep:     {optional: "applies only to applications"},
+	fault.Chain:      {optional: "is used only by the scenarios", templates: []string{"chain all"}},
 	fault.CutTail:    {optional: forgets},
 	fault.OldCopy:    {optional: forgets},
 }

@@ -111,7 +111,7 @@ func (l *listing) controlOrder(r application.Report) application.Order {
 	if r.Baseline != nil {
 		c.reached = c.reached.Max(r.Age)
 		if err := l.shareBaseline(r.Baseline); err != nil {
-			l.Event("further copies begin with an older baseline: " + humanize.OneLine(err))
+			l.Event("later copies will start from an older baseline: " + humanize.OneLine(err))
 		}
 		c.notify()
 	}

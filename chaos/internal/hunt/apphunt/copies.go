@@ -304,7 +304,7 @@ func (l *listing) shed() {
 	if fewer >= copiesMin {
 		l.Workers = fewer
 		l.lastChange = time.Now()
-		l.eventOnce("the machine is overloaded, so fewer copies run until it has calmed down")
+		l.eventOnce("the machine is overloaded, so fewer copies will run until its load drops")
 	}
 }
 

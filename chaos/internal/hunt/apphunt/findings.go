@@ -49,7 +49,7 @@ func (l *listing) noteFailures(try *ledger.Try, o *hunt.Outcome) {
 		o.Run = (&ledger.Plan{Load: try.Load, Rest: try.Lasted}).Schedule(l.Seed)
 	}
 	if err := os.WriteFile(o.ScheduleFile(), []byte(o.Run.String()), 0o644); err != nil {
-		l.Event("the schedule of a failed run is not saved: " + humanize.OneLine(err))
+		l.Event("could not save a failed run's schedule: " + humanize.OneLine(err))
 	}
 
 	run := &failedRun{Outcome: o, shows: map[string]summary.Finding{}}
@@ -65,7 +65,7 @@ func (l *listing) noteFailures(try *ledger.Try, o *hunt.Outcome) {
 		}
 		if !try.IsProbe() && !slices.ContainsFunc(l.Summary.Findings, isConfirmed) && !told[f.Check] {
 			told[f.Check] = true
-			l.Event(humanize.Shorten(fmt.Sprintf("the check %q has failed %s", f.Check, summary.AfterEntries(f.Blamed)), summary.LineMax))
+			l.Event(humanize.Shorten(fmt.Sprintf("check %q failed %s", f.Check, summary.AfterEntries(f.Blamed)), summary.LineMax))
 		}
 	}
 
@@ -188,7 +188,7 @@ func (l *listing) tryInContainers(ctx context.Context) {
 	f := l.Summary.Findings[i]
 	found := l.ledger.Findings()
 	example := l.exampleOf(found[slices.IndexFunc(found, func(other ledger.Finding) bool { return other.Cases[0].Check == f.Symptom })])
-	l.Event("virtual time may be the cause, so the same run follows in containers, for which Docker builds or pulls the images")
+	l.Event("virtual time may be the cause, so the run is repeated in containers; Docker builds or pulls the images first")
 	for l.ordinary.WantsTry() && ctx.Err() == nil {
 		o := l.Run(ctx, hunt.Outcome{Run: example.Run, Replayed: f.Dir})
 		o.CountAsOrdinary(f, example.Symptoms.Only(f.Checks))

@@ -128,10 +128,10 @@ func (c costs) forecast(l *ledger.Ledger, shard summary.Shard, copies int) strin
 
 	text := fmt.Sprintf("the whole list has %s and needs %s", humanize.Count(len(listed), "entry"), roughly(c.duration(all, copies)))
 	if len(firstPass) > 0 {
-		text += fmt.Sprintf("; the first pass has %d of them, and needs %s", len(firstPass), roughly(c.firstPass(l, copies)))
+		text += fmt.Sprintf("; the first pass has %d of them and needs %s", len(firstPass), roughly(c.firstPass(l, copies)))
 	}
 	if shard.Count > 0 {
-		return "in the shard " + shard.String() + ", " + text
+		return "in shard " + shard.String() + ", " + text
 	}
 	return text
 }
@@ -148,7 +148,7 @@ func (c costs) firstPass(l *ledger.Ledger, copies int) time.Duration {
 func (l *listing) forecast() []string {
 	lines := []string{l.costs.forecast(&l.ledger, l.Shard, l.Workers)}
 	if l.costs.firstPass(&l.ledger, l.Workers) > time.Until(l.Deadline) {
-		lines = append(lines, "the time is too short for the first pass, so this hunt will hardly pass; it needs "+l.needs())
+		lines = append(lines, "there is not enough time for the first pass, so this hunt is unlikely to pass; it needs "+l.needs())
 	}
 	return lines
 }
@@ -216,7 +216,7 @@ func (l *listing) status() string {
 	}
 
 	findings := len(sets.Filter(l.Summary.Findings, (*summary.Finding).Confirmed))
-	return fmt.Sprintf("%d of %s done, %s, %s at work, %s left", len(l.done), humanize.Count(len(l.table.Listed()), "entry"),
+	return fmt.Sprintf("%d of %s done, %s, %s running, %s left", len(l.done), humanize.Count(len(l.table.Listed()), "entry"),
 		humanize.Count(findings, "finding"), humanize.Count(len(l.copies), "copy"), roughly(rest))
 }
 
@@ -226,7 +226,7 @@ func Forecast(list *applist.List, shard summary.Shard, copies int, lasts time.Du
 
 	var l ledger.Ledger
 	l.List(sets.Filter(list.Entries, shard.Has)...)
-	text := fmt.Sprintf("after a first run of %s and the builds, and without connections and steps, %s", roughly(firstRun),
+	text := fmt.Sprintf("excluding builds, a first run of %s, connections and steps, %s", roughly(firstRun),
 		guessed.forecast(&l, shard, copies))
 	if need := firstRun + guessed.firstPass(&l, copies); need > lasts {
 		text += fmt.Sprintf("; a PASS needs --for %dm or more", minutes(need))

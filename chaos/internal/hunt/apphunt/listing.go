@@ -132,7 +132,7 @@ func (l *listing) enlist(entries []ledger.Entry) {
 
 func (l *listing) introduce() {
 	known := &l.list.Known
-	l.Event(fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()))
+	l.Event(fmt.Sprintf("services: %s; connections: %s", humanize.List(known.Services()), known.LinksText()))
 	if listed := l.table.StepsText(); listed != "" {
 		l.Tell(listed)
 	}
@@ -142,7 +142,7 @@ func (l *listing) introduce() {
 		}
 	}
 	if len(l.ledger.Earlier) > 0 {
-		l.Tell("this hunt continues after an earlier one, with the entries that have waited longest")
+		l.Tell("resuming an earlier hunt, starting with the least recently tested entries")
 	}
 	l.Tell(l.forecast()...)
 }
@@ -213,14 +213,14 @@ func (l *listing) add(c *copyRun, o *hunt.Outcome) {
 
 	if o.Application != nil {
 		for _, suspicion := range l.observe(c.plan, o) {
-			l.Event("suspicion: " + suspicion.String())
+			l.Event("inconclusive: " + suspicion.String())
 			o.Kept = true
 		}
 
 		links, added := l.list.Learn(o.Application.Links)
 		l.enlist(added)
 		for _, link := range links {
-			l.Event("a further connection joins the list: " + link.String())
+			l.Event("new connection added to the list: " + link.String())
 		}
 	}
 	l.Release(o)
@@ -285,9 +285,9 @@ func (l *listing) announce() {
 	isOpen := func(c huntlist.Cell) bool { return c.Listed && !huntlist.IsDone(c.Status) }
 	firstPass := sets.Filter(l.table.Cells, func(c huntlist.Cell) bool { return c.FirstPass })
 	if len(firstPass) > 0 && !slices.ContainsFunc(firstPass, isOpen) {
-		l.eventOnce("the hunt has been through its first pass")
+		l.eventOnce("finished the first pass")
 	}
 	if !slices.ContainsFunc(l.table.Cells, isOpen) {
-		l.eventOnce("the hunt has been through its whole list")
+		l.eventOnce("finished the list")
 	}
 }

@@ -63,7 +63,7 @@ func (t *Table) AcceptingShadowed(listed []known.Finding) (added []known.Finding
 	cells := sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.Status == ledger.Failed || c.Status == ledger.Known })
 
 	for _, name := range t.Invariants {
-		f := known.Finding{Check: name, Reason: "it cannot be judged while another check fails"}
+		f := known.Finding{Check: name, Reason: "it cannot be checked while another check fails"}
 		isShadowed := func(open ledger.OpenCheck) bool { return open.Check == name && open.Cause == ledger.Shadowed }
 		for _, c := range cells {
 			lists := func(other known.Finding) bool {
@@ -99,7 +99,7 @@ func NotJudgedLines(cells []huntlist.Cell) (lines []string) {
 		if len(names) > 1 {
 			after += fmt.Sprintf(" (and %d more)", len(names)-1)
 		}
-		lines = append(lines, fmt.Sprintf("%q was not judged after %s: %s", open.Check, after, humanize.Printable(open.Why)))
+		lines = append(lines, fmt.Sprintf("%q was not checked after %s: %s", open.Check, after, humanize.Printable(open.Why)))
 	}
 	return lines
 }

@@ -31,18 +31,18 @@ func (t *Table) DataText() string {
 // UncoveredLines returns a sentence for each thing that the table does not show.
 func (t *Table) UncoveredLines() []string {
 	var rest []string
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotObserved, ledger.NoResult, ledger.Untried} {
-		if n := len(huntlist.WithStatus(t.Listed(), status)); n > 0 {
-			rest = append(rest, fmt.Sprintf("%d %s", n, status.Word()))
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Known, ledger.Suspected, ledger.NoResult, ledger.NotObserved, ledger.Untried} {
+		if cells := huntlist.WithStatus(t.Listed(), status); len(cells) > 0 {
+			rest = append(rest, fmt.Sprintf("%d %s", len(cells), cells[0].Meaning()))
 		}
 	}
 
 	var lines []string
 	if len(rest) > 0 {
-		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
+		lines = append(lines, "other entries: "+humanize.List(rest))
 	}
 	if t.Alike > 0 {
-		lines = append(lines, "not in the list: "+humanize.Count(t.Alike, "further fault")+" like those in it")
+		lines = append(lines, "not in the list: "+humanize.Count(t.Alike, "similar fault"))
 	}
 
 	if t.Data != "" {

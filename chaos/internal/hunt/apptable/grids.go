@@ -55,8 +55,8 @@ func (t *Table) stepsPart(anchorOf func(huntlist.Cell) string) document.OnPages 
 	grid.Legend = huntlist.LegendOf(cells)
 	return document.OnPages{
 		document.Part("Faults at steps"),
-		document.Say("", "The steps of a request are in its order, and those of the background and of the start follow.",
-			"The list has one of the faults that an application cannot tell apart, so some cells are empty."),
+		document.Say("", "Each request's steps are listed in order, followed by background and startup steps.",
+			"Where an application cannot tell several faults apart, only one is tested, so some cells are empty."),
 		document.Say("steps", t.StepsText()),
 		grid,
 	}

@@ -22,9 +22,9 @@ func (t *Table) servicesPart() document.OnPages {
 	for _, link := range t.Links {
 		links = append(links, link.String())
 	}
-	caption := "The lab has seen no connection."
+	caption := "The lab saw no connections."
 	if len(links) > 0 {
-		caption = "An arrow leads from a client to its server: " + humanize.List(links) + "."
+		caption = "Arrows point from client to server: " + humanize.List(links) + "."
 	}
 
 	draw := func() (template.HTML, error) { return newServiceMap(t.Services, t.Links).svg(), nil }

@@ -50,7 +50,7 @@ func (t *Table) StepsText() string {
 	}
 	add(inRequests, requests, "")
 	add(len(t.Steps.Background), "the background has", "the background")
-	add(len(t.Steps.Starts), "the start has", "the start")
+	add(len(t.Steps.Starts), "startup has", "startup")
 
 	if len(parts) > 1 {
 		parts[len(parts)-1] = "and " + parts[len(parts)-1]
@@ -69,5 +69,5 @@ func (t *Table) unlisted() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "no steps are known of " + humanize.List(names) + ", which did not succeed alone, or sent no message to a service"
+	return "no steps were recorded for " + humanize.List(names) + ", which failed on its own or sent no message to a service"
 }

@@ -50,13 +50,13 @@ func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt
 func isDrawnStrict(o *hunt.Outcome) bool { return !swarm.HasPosixDisk(swarm.OnDisk(o.Run, "")) }
 
 func strictReason(strict, usual *hunt.Outcome) string {
-	comparison := "and not on one like ext4 (1 try)"
+	comparison := "but not on an ext4-like one (1 attempt)"
 	switch {
 	case usual.Interrupted || usual.Err != nil:
-		comparison = "and its repetition on one like ext4 had no verdict"
+		comparison = "and its rerun on an ext4-like one had no verdict"
 	case len(usual.Symptoms) > 0:
-		comparison = "and in another way on one like ext4"
+		comparison = "and differently on an ext4-like one"
 	}
-	return fmt.Sprintf("a run failed on a disk that keeps no name without an fsync of its directory, %s: %s; with --promised %s, this fails",
+	return fmt.Sprintf("a run failed on a disk that loses directory entries unless the directory is fsynced, %s: %s; with --promised %s, this fails",
 		comparison, humanize.Shorten(reasonOf(strict, strict.Symptoms), summary.LineMax), promise.PosixDisks)
 }

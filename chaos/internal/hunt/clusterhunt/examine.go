@@ -119,7 +119,7 @@ func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
 	v.search = s.newReduction(v)
 	decides := s.mayDecide(v)
 	if s.isExample(v) {
-		s.Tell(s.nameOf(v) + " is now repeated and shrunk; after Ctrl-C, the summary still has it")
+		s.Tell("reproducing and shrinking " + s.nameOf(v) + "; it stays in the summary if you press Ctrl-C")
 	}
 	s.Unlock()
 

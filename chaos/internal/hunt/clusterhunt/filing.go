@@ -185,11 +185,11 @@ func (s *searcher) transfer(v *Variant, o *hunt.Outcome) {
 		v.Unlisted = v.Runs
 	}
 	heir.takeOver(v)
-	s.Tell(fmt.Sprintf("%s now counts for violation %d: a shorter run was the same up to the violation, and has shown that one", name, heir.Number))
+	s.Tell(fmt.Sprintf("%s is merged into violation %d, which a shorter but otherwise identical run showed", name, heir.Number))
 
 	// Otherwise the only finding of a hunt could be its second.
 	if len(former.Variants) == 0 && former.Number < heir.Number {
-		s.Tell(fmt.Sprintf("violation %d has the number %d from now on", heir.Number, former.Number))
+		s.Tell(fmt.Sprintf("violation %d is renumbered to %d", heir.Number, former.Number))
 		group := s.groupOf(heir)
 		group.Number = former.Number
 		for _, variant := range group.Variants {

@@ -29,14 +29,14 @@ func (s *drawing) learn(o *hunt.Outcome) {
 	case o.Interrupted || len(o.Faults) > 0 && o.Faults[0].From < warmUpMax: // otherwise the warm-up has failed
 	case load.ValueSize == swarm.BacklogValueSize && fixed.ValueSize == 0:
 		s.Space.SmallBacklog = true
-		s.giveUp("values of 64 KiB", "a run with them did not get past its warm-up in time; the client or the system may refuse them")
+		s.giveUp("values of 64 KiB", "a run with them timed out during warm-up; the client or the system may reject them")
 	case load.Clients > swarm.FewClients && fixed.Clients == 0 && !s.Space.SlowClients && o.Obstacle == verdict.ClientProgram:
 		s.Space.SlowClients = true
-		s.giveUp("many clients", "the client program did not answer in time when many of them started at once")
+		s.giveUp("many clients", "the client program timed out when many instances started at once")
 	case load.ValueSize == 0 || fixed.ValueSize > 0 || s.Space.SmallValues:
 	case len(o.Faults) == 0 || unusual(o.Run, s.Space.Workloads) == "": // other workloads may not pad
 		s.Space.SmallValues = true
-		s.giveUp("large values", "a run with them did not get past its warm-up in time; the client or the system may refuse them")
+		s.giveUp("large values", "a run with them timed out during warm-up; the client or the system may reject them")
 	}
 }
 

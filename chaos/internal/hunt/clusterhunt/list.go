@@ -153,7 +153,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 	case outcome == ledger.Missed:
 		r.evidence = evidence
 		o.Kept = o.Kept || r.runs == 1 // its logs may say why
-		lines = append(lines, "its situation did not arise: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
+		lines = append(lines, "its situation did not occur: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
 	default:
 		r.evidence = humanize.Shorten(cmp.Or(o.Expense, humanize.Error(o.Err), o.Reason), summary.LineMax)
 	}

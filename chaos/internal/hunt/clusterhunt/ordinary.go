@@ -44,10 +44,10 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 	s.Lock()
 	r.Problem = s.noOrdinary
 	if slices.ContainsFunc(f.shown.Run.Events, deliversMessages) {
-		r.Problem = "its schedule delivers single messages, which needs virtual time"
+		r.Problem = "its schedule delivers individual messages, which needs virtual time"
 	}
 	if r.WantsTry() && s.Folder != "" {
-		s.Tell(fmt.Sprintf("violation %d is now tried in containers, for which Docker builds or pulls the project's images", f.Number))
+		s.Tell(fmt.Sprintf("rerunning violation %d in containers; Docker builds or pulls the project's images first", f.Number))
 	}
 	s.Unlock()
 

@@ -139,7 +139,7 @@ func (s *searcher) advance(o *hunt.Outcome) {
 	if !s.listDone && s.list.isDone() {
 		s.listDone = true
 		if extent := s.Summary.Scenarios.Extent(); extent != "" {
-			s.Event("the hunt has been through its whole list: " + extent)
+			s.Event("finished the list: " + extent)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func (s *searcher) saveRates(v *Variant) {
 
 		err := retest.Write(dir, tests)
 		if err != nil {
-			s.Say("not written: " + humanize.OneLine(err))
+			s.Say("could not save the failure rates: " + humanize.OneLine(err))
 		}
 	}
 }

@@ -98,14 +98,14 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.count(o)
 
 	if len(s.list.rows) > 0 {
-		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; " +
+		s.Say("starting with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; " +
 			ownname.Command() + " list NAME explains one")
 	}
 	s.failedBefore = s.earlierFailures(last)
 	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
-		s.Say("it continues after an earlier hunt: first what has failed, then what is not covered yet; a new --out begins afresh")
+		s.Say("resuming an earlier hunt: previous failures first, then what is not covered yet; use a new --out to start over")
 	}
-	s.Say(fmt.Sprintf("the hunt injects %s; %s", humanize.Count(len(s.Summary.Faults), "fault type"), atATime))
+	s.Say(fmt.Sprintf("injecting %s; %s", humanize.Count(len(s.Summary.Faults), "fault type"), atATime))
 	return nil
 }
 
@@ -201,8 +201,8 @@ func (s *searcher) count(o *hunt.Outcome) {
 		s.smoke.add(o)
 		defer s.advance(o)
 	}
-	if word == summary.Partly && s.Summary.Runs[word] == 1 && len(lines) == 1 { // once explains the word
-		lines = append(lines, "no check failed, but some faults had no visible effect")
+	if reason := summary.OutcomeReason(word); reason != "" && s.Summary.Runs[word] == 1 && len(lines) == 1 { // once explains the word
+		lines = append(lines, reason)
 	}
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
 	s.Say(strings.Join(lines, "\n"+document.Indent))

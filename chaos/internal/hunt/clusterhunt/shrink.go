@@ -24,7 +24,7 @@ const (
 	realTriesMax = 8
 )
 
-var errCovered = errors.New("another variant stands for this one")
+var errCovered = errors.New("another variant covers this one")
 
 // reduction lets package shrinking search for a smaller run of a variant. The variant changes only at the end of a stage, so that the
 // summary never names the files of a run that a smaller one replaces.
@@ -96,7 +96,7 @@ func (s *reduction) conclude(ctx context.Context, err error) {
 	case finished:
 		s.Summary.Shrinks.Finished++
 	case !outOfTime:
-		s.Tell(fmt.Sprintf("%s was not shrunk: %s", s.nameOf(s.variant), humanize.OneLine(err)))
+		s.Tell(fmt.Sprintf("could not shrink %s: %s", s.nameOf(s.variant), humanize.OneLine(err)))
 	}
 }
 
@@ -286,7 +286,7 @@ func (s *reduction) showSmallest() {
 
 	if s.original.String() != s.driver.Smallest.String() { // otherwise only its limit or its settings have changed
 		v.Shrunk = fmt.Sprintf("from %s to %s", s.original, s.driver.Smallest)
-		s.Tell(s.nameOf(v) + " was shrunk " + v.Shrunk)
+		s.Tell("shrank " + s.nameOf(v) + " " + v.Shrunk)
 	}
 
 	if len(hunt.KindsOf(s.best.Run)) == 0 {

@@ -77,7 +77,7 @@ func (s *searcher) addWaits(ctx context.Context, v *Variant) {
 
 	err = errors.Join(records.WriteWaits(shown.Dir, stopped.Dir), report.Write(shown.Dir))
 	if err != nil {
-		s.Tell("the stacks of " + s.nameOf(v) + " were not saved: " + humanize.OneLine(err))
+		s.Tell("could not save the stack traces of " + s.nameOf(v) + ": " + humanize.OneLine(err))
 	}
 	hunt.Narrate(&v.Finding, v.failure)
 }

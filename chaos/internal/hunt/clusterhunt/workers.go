@@ -107,12 +107,12 @@ func (s *searcher) adaptToMachine(ctx context.Context, o *hunt.Outcome, number i
 	switch {
 	case o.Busy && s.Workers > (s.Parallel+1)/2:
 		s.Workers--
-		s.Say("the machine is overloaded; for now, " + humanize.Count(s.Workers, "run") + " at a time")
+		s.Say("the machine is overloaded; slowing down to " + humanize.Count(s.Workers, "run") + " at a time")
 	case s.Workers < s.Parallel && time.Since(s.workers.overloadedAt) > overloadLingers:
 		s.Workers++
 		s.startWorkers(ctx)
 		if s.Workers == s.Parallel {
-			s.Say("again " + humanize.Count(s.Workers, "run") + " at a time")
+			s.Say("back to " + humanize.Count(s.Workers, "run") + " at a time")
 		}
 	}
 }
@@ -129,6 +129,6 @@ func (s *searcher) noteBroken(number int, left time.Duration) {
 	if pauses >= 0 && !s.Summary.GaveUp && !s.CountReached() {
 		pause := min(outagePause<<pauses, left/pauseParts)
 		s.workers.pausedUntil = time.Now().Add(pause)
-		s.Say(fmt.Sprintf("the hunt tries again in %v", humanize.Duration(pause)))
+		s.Say(fmt.Sprintf("retrying in %v", humanize.Duration(pause)))
 	}
 }

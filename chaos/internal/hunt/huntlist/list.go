@@ -195,7 +195,7 @@ func (l *List) UnfinishedText() string {
 	case l == nil:
 		return ""
 	case len(l.Unfinished) > 0:
-		return fmt.Sprintf("the list is not finished in shard %s; hunt again with --shard %s %s, and without --cpu or --count",
+		return fmt.Sprintf("the list is not finished in shard %s; hunt again with --shard %s %s, without --cpu or --count",
 			humanize.Shorten(humanize.List(l.Unfinished), shardsTextMax), l.Unfinished[0], WholeList)
 	case len(l.Rest()) > 0:
 		return "the list is not finished: the hunt ended before " + l.Rest()[0]

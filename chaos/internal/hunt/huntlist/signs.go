@@ -16,14 +16,14 @@ type sign struct {
 }
 
 var signs = []sign{
-	{ledger.Untried, "–", "not covered", "untried"},
-	{ledger.Passed, "ok", "the fault is verified, and all worked again", "recovered"},
-	{ledger.Failed, "FAIL", "a finding", "found"},
-	{ledger.Suspected, "fail?", "a check has failed, and no fresh copy has decided whether this fault is the cause", "doubtful"},
-	{ledger.Known, "known", "a known finding", "doubtful"},
-	{ledger.NotObserved, "not observed", "no check has failed, but the service shows no sign of work", "doubtful"},
-	{ledger.NotReached, "inconclusive", "the situation of the scenario did not arise", "doubtful"},
-	{ledger.NoResult, "?", "inconclusive, for example because the connection was not used, or the message did not come", "doubtful"},
+	{ledger.Untried, "–", "not covered (not run to completion)", "untried"},
+	{ledger.Passed, "ok", "the fault was verified and the application recovered", "recovered"},
+	{ledger.Failed, "FAIL", "failed", "found"},
+	{ledger.Suspected, "fail?", "inconclusive (a check failed, but this fault is not confirmed as the cause)", "doubtful"},
+	{ledger.Known, "known", "failed with a known finding", "doubtful"},
+	{ledger.NotObserved, "ok?", "not covered (no check failed, but the service shows no activity)", "doubtful"},
+	{ledger.NotReached, "?", "inconclusive (the scenario's situation did not occur)", "doubtful"},
+	{ledger.NoResult, "?", "inconclusive (for example, the connection was idle or the message was never sent)", "doubtful"},
 }
 
 func signOf(status ledger.Status) sign {
@@ -51,10 +51,10 @@ func (c Cell) Class() string { return signOf(c.Status).class }
 func LegendOf(cells []Cell) string {
 	var sentences []string
 	if slices.ContainsFunc(cells, Cell.hasSeconds) {
-		sentences = append(sentences, "A number: seconds from the heal until all worked again.")
+		sentences = append(sentences, "Numbers: recovery time in seconds after the heal.")
 	}
 	for _, s := range signs {
-		if slices.ContainsFunc(cells, func(c Cell) bool { return c.Sign() == s.text }) {
+		if slices.ContainsFunc(cells, func(c Cell) bool { return c.Status == s.status && !c.hasSeconds() }) {
 			sentences = append(sentences, s.text+": "+s.means+".")
 		}
 	}

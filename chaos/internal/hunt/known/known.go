@@ -129,14 +129,14 @@ func matches(pattern, name string) bool {
 	return found && strings.HasSuffix(rest, parts[len(parts)-1])
 }
 
-const head = `# Findings that the team has accepted for now. Name this file with --known, or with known: in x-raftlab.
+const head = `# Findings accepted for now. Pass this file with --known, or set known: in x-raftlab.
 # A finding accepts one check under the listed entries. Any other failure still fails the hunt.
 #   reason   why it is accepted
-#   until    its last day, such as 2027-03-31
-#   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
-#   faults   in a cluster, the special faults of the runs that have failed; the same symptom without one of them is new, and so is one that needs more
-#   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
-#   errors   in a cluster, the errors that the nodes may have logged, without their numbers; the same symptom with another error is new
+#   until    the last day on which it is accepted, such as 2027-03-31
+#   requests if set to hit, only requests that a fault hits may go wrong; earlier and later ones must be correct
+#   faults   clusters only: the special faults it needs; the same symptom is new if it occurs without one of them, or needs more
+#   entries  * matches any text, as in "* at worker → db*"; for a cluster, scenario names or random
+#   errors   clusters only: errors that the nodes may log, without numbers; the same symptom with any other error is new
 `
 
 // Text returns the content of a file. Its version is that of its oldest finding, which a later version would narrow.

@@ -45,7 +45,7 @@ func Read(path string) ([]Finding, error) {
 
 func parse(data []byte) (findings []Finding, _ error) {
 	if len(data) > bytesMax {
-		return nil, errors.New("the file is larger than 1 MiB; a star can stand for many entries")
+		return nil, errors.New("the file is larger than 1 MiB; use * to match many entries")
 	}
 	text, err := plaintext.Decode(data)
 	if err != nil {
@@ -71,7 +71,7 @@ func parse(data []byte) (findings []Finding, _ error) {
 
 // syntaxError adds the line where package yaml has none: for the first one, and for a star, which it takes for an alias.
 func syntaxError(err error, text string) error {
-	const advice = "indent with spaces, and put quotes around a text that has a colon or begins with a star"
+	const advice = "indent with spaces, and quote any value that contains a colon or starts with *"
 	cause := strings.TrimPrefix(err.Error(), "yaml: ")
 	if strings.HasPrefix(cause, "line ") {
 		return fmt.Errorf("%s; %s", cause, advice)
@@ -112,7 +112,7 @@ func fieldsOf(n *yaml.Node, keys ...string) (map[string]*yaml.Node, error) {
 		case !slices.Contains(keys, key):
 			return nil, refuse(pair[0], "unknown field %q; %s", key, suggest.Hint(key, keys, "use "+strings.Join(keys, ", ")))
 		case fields[key] != nil:
-			return nil, refuse(pair[0], "the field %s is there twice; each finding begins with a dash, below one line `findings:`", key)
+			return nil, refuse(pair[0], "duplicate field %s; start each finding with a dash, under a single `findings:` line", key)
 		}
 		fields[key] = resolved(pair[1])
 	}
@@ -135,7 +135,7 @@ func textOf(n *yaml.Node, what string) (string, error) {
 	case isNull(n):
 		return "", nil
 	case n.Kind != yaml.ScalarNode:
-		return "", refuse(n, "%s must be one text; put quotes around a text that has a colon", what)
+		return "", refuse(n, "%s must be a string; quote it if it contains a colon", what)
 	}
 	return strings.TrimSpace(n.Value), nil
 }
@@ -167,7 +167,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		f.Complete = version >= completeVersion
 		entries += len(f.Entries) + len(f.Errors)
 		if entries > entriesMax {
-			return nil, refuse(item, "the file has more than %d entries; a star can stand for many", entriesMax)
+			return nil, refuse(item, "the file has more than %d entries; use * to match many", entriesMax)
 		}
 		findings = append(findings, f)
 	}
@@ -195,7 +195,7 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		scenario, _ := scenarios.Named(entry)
 		isWhole := scenario.IsHunted() || entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
 		if !isWhole || strings.HasPrefix(entry, "“") || strings.HasPrefix(entry, "‘") {
-			return f, refuse(item, "%q is no entry; write FAULT at TARGET, such as kill at db, in straight quotes or none; "+
+			return f, refuse(item, "%q is not an entry; write FAULT at TARGET, such as kill at db, in straight quotes or none; "+
 				`for a cluster, write a scenario, or "*"`, entry)
 		}
 		f.Entries = append(f.Entries, entry)
@@ -207,7 +207,7 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 			return f, err
 		}
 		if strings.ContainsFunc(words, isNoPartOfError) {
-			return f, refuse(item, "%q would match no error; write only its words, as the hunt prints them, and a star for any text", words)
+			return f, refuse(item, "%q would match no error; write only its words, as the hunt prints them, with * for any text", words)
 		}
 		f.Errors = append(f.Errors, words)
 	}
@@ -226,7 +226,7 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 	case f.Requests != "" && !f.OnlyHit():
 		return f, refuse(fields["requests"], "requests is %q; write %s, or leave the field out to accept any failure of the check", f.Requests, Hit)
 	case f.Until != "" && badDay != nil:
-		return f, refuse(fields["until"], "until is %q; write a day as YEAR-MONTH-DAY, such as 2027-03-31", f.Until)
+		return f, refuse(fields["until"], "until is %q; write the date as YYYY-MM-DD, such as 2027-03-31", f.Until)
 	}
 	return f, nil
 }
@@ -242,7 +242,7 @@ func faultsOf(n *yaml.Node) (kinds Faults, _ error) {
 		}
 		kind, _ := fault.KindOf(name)
 		if !slices.Contains(names, string(kind)) {
-			return nil, refuse(item, "%q is no single type of fault; %s", name, suggest.Hint(name, names, "write a list such as [partition, crash]"))
+			return nil, refuse(item, "%q is not a fault type; %s", name, suggest.Hint(name, names, "write a list such as [partition, kill]"))
 		}
 		kinds = sets.Union(kinds, Faults{kind})
 	}

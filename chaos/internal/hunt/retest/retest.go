@@ -223,7 +223,7 @@ func Read(dir string, symptoms failure.Failure) (tests []Test, _ error) {
 		err = json.Unmarshal(text, &tests)
 	}
 	if err == nil && (len(tests) == 0 || slices.ContainsFunc(tests, isInvalid)) {
-		err = errors.New("it lacks a situation, or has an impossible count")
+		err = errors.New("a situation is missing, or a count is invalid")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot use %s of %s: %w", FileName, dir, err)

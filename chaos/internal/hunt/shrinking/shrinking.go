@@ -30,7 +30,7 @@ const (
 )
 
 // ErrSpent ends a search whose budget is used up.
-var ErrSpent = errors.New("the time for shrinking has run out")
+var ErrSpent = errors.New("shrinking ran out of time")
 
 // Run is the result of a candidate.
 type Run struct {

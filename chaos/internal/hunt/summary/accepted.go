@@ -29,9 +29,9 @@ import (
 
 // limitOf says what the acceptance of a cluster's finding may have hidden.
 func limitOf(f huntlist.KnownFinding) string {
-	text := "; a second bug with this symptom would count as known too"
+	text := "; a second bug with this symptom would also count as known"
 	if failure.Parse(f.Check).HasMessage() {
-		text = "; a second bug with this message would count as known too"
+		text = "; a second bug with this message would also count as known"
 	}
 	if failure.Parse(f.Check).IsStall() {
 		text += ", and so would another stall near this one, or a later one of this kind in the same run"
@@ -43,7 +43,7 @@ func limitOf(f huntlist.KnownFinding) string {
 		text += "; accepted because it may be this bug: " + listSymptoms(f.Vaguer)
 	}
 	if f.Weaker != "" {
-		text += "; later runs were judged by the weaker model " + f.Weaker
+		text += "; later runs were checked against the weaker model " + f.Weaker
 	}
 	return text
 }
@@ -60,7 +60,7 @@ func (l *Scenarios) knownClause() string {
 
 	text := "; the hunt cannot tell a known finding from a second bug with the same symptom"
 	if len(weaker) > 0 {
-		text += ", and has checked only the weaker model " + humanize.List(weaker)
+		text += ", and checked only the weaker model " + humanize.List(weaker)
 	}
 	if len(classes) > 0 {
 		text += "; accepted as a whole class: " + listSymptoms(classes)
@@ -95,25 +95,25 @@ func (s *Summary) KnownLines() (lines []string) {
 		case listed > 0 && passed == listed && !ofCluster && !s.acceptsDoubt(f):
 			text = "no longer occurs: its " + humanize.Count(passed, "entry") + " in this list passed, so you can remove it"
 		case f.Expired:
-			text = "has passed its last day, " + f.Until + ", and is no longer accepted"
+			text = "expired after " + f.Until + " and is no longer accepted"
 		case s.acceptsDoubt(f):
-			text = "is still true"
+			text = "still applies"
 		case f.Runs > 0:
 			text = "still fails, in " + humanize.Count(f.Runs, "run")
 		case ofCluster:
-			text = "has not occurred in this hunt"
+			text = "did not occur in this hunt"
 		case failed > 0:
 			text = "still fails under " + humanize.Count(failed, "entry")
 		case f.OnlyHit() && slices.ContainsFunc(s.Findings, failsElsewhere):
 			text = "does not cover the new finding"
 		case slices.ContainsFunc(s.Findings, failsElsewhere):
-			text = "is known only under other entries than those of the new finding"
+			text = "does not list the entries of the new finding"
 		case listed == 0:
-			text = "names no entry of this list"
+			text = "matches no entry in this list"
 		case passed == 0:
-			text = "was not judged in this hunt"
+			text = "was not checked in this hunt"
 		default:
-			text = fmt.Sprintf("has not occurred, but only %d of its %s passed", passed, humanize.Count(listed, "entry"))
+			text = fmt.Sprintf("did not occur, but only %d of its %s passed", passed, humanize.Count(listed, "entry"))
 		}
 		if f.Reason != "" {
 			text += " (" + strings.Join(strings.Fields(f.Reason), " ") + ")"
@@ -130,9 +130,9 @@ func (s *Summary) KnownLines() (lines []string) {
 		switch {
 		case !ofCluster || !acceptsClass(f):
 		case failure.Parse(f.Check).Kind == string(linearizability.LostWrite):
-			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
+			text += "; warning: this accepts every lost write, even from a new bug; narrow it, for example with faults: [power-cut]"
 		default:
-			text += "; warning: it accepts this whole class of failures, also those of a new bug that logs no other error"
+			text += "; warning: this accepts the whole class of failures, even from a new bug that logs no other error"
 		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}
@@ -281,7 +281,7 @@ func (s *Summary) acceptBlocks(dir string) []document.Block {
 		return nil
 	}
 
-	advice := fmt.Sprintf("to accept the findings for now, commit %s, and name it with --known", filepath.Join(dir, known.FileName))
+	advice := fmt.Sprintf("to accept the findings for now, commit %s and pass it with --known", filepath.Join(dir, known.FileName))
 	blocks := []document.Block{
 		document.OnConsole{document.Command{Label: "accept", Text: advice}}, // its path may have spaces
 		document.OnPages{document.Say("accept", advice)},
@@ -290,7 +290,7 @@ func (s *Summary) acceptBlocks(dir string) []document.Block {
 	listsEntries := func(f *Finding) bool { return f.isAcceptable() && len(f.Losing) < len(f.Entries) }
 	isOpen := func(c huntlist.Cell) bool { return !huntlist.IsDone(c.Status) }
 	if s.Table != nil && slices.ContainsFunc(s.Findings, listsEntries) && slices.ContainsFunc(s.Table.Listed(), isOpen) {
-		blocks = append(blocks, document.Say("", "It has only the entries that have failed so far. A hunt with --until list completes it."))
+		blocks = append(blocks, document.Say("", "It lists only the entries that have failed so far; hunt with --until list to complete it."))
 	}
 	return blocks
 }

@@ -61,7 +61,7 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 
 	for _, old := range listed {
 		if old.IsLike(line) && len(old.Unlisted(line.Errors)) > 0 {
-			return fmt.Sprintf("%q does not list the error %q. If that belongs to the bug that you have accepted, or is harmless, "+
+			return fmt.Sprintf("%q does not list the error %q. If that error is harmless or belongs to the bug you accepted, "+
 				"replace it with:", old.Check, old.Unlisted(line.Errors)[0])
 		}
 	}
@@ -70,7 +70,7 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 		was := failure.Parse(old.Check)
 		isRenamed := needed.Function != "" && was != needed && was.Check == needed.Check && strings.HasPrefix(needed.Kind, was.Kind)
 		if isRenamed {
-			return fmt.Sprintf("%q does not name the function in which the store has failed. If this is the bug that you have accepted, "+
+			return fmt.Sprintf("%q does not name the function that failed. If this is the bug you accepted, "+
 				"replace it with:", old.Check)
 		}
 	}

@@ -21,7 +21,7 @@ func (s *Summary) Caveats() (lines []string) {
 	}
 	lines = append(lines, s.excused()...)
 	if s.UnlistedWarnings > 0 {
-		lines = append(lines, humanize.Count(s.UnlistedWarnings, "further warning")+" did not fit into the results")
+		lines = append(lines, humanize.Count(s.UnlistedWarnings, "more warning")+" did not fit into the results")
 	}
 
 	for _, u := range s.Undecided {
@@ -32,7 +32,7 @@ func (s *Summary) Caveats() (lines []string) {
 
 	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns
 	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
-		lines = append(lines, "the hunt judged few runs: "+pace)
+		lines = append(lines, "few runs reached a verdict: "+pace)
 	}
 	return lines
 }
@@ -40,7 +40,7 @@ func (s *Summary) Caveats() (lines []string) {
 // unshown says what a PASS does not cover.
 func (s *Summary) unshown() (lines []string) {
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
-	share := fmt.Sprintf("%d of %d possible types of faults were verified", types, len(s.Faults))
+	share := fmt.Sprintf("%d of %d possible fault types were verified", types, len(s.Faults))
 	switch {
 	case 2*types < len(s.Faults) && !s.Scenarios.mostlyReached():
 		lines = append(lines, "this PASS is weak: only "+share)
@@ -60,7 +60,7 @@ func (s *Summary) unshown() (lines []string) {
 		lines = append(lines, "replicas were not compared in "+humanize.Count(s.UncomparedRuns, "run"))
 	}
 	if unjudged := s.Ended() - s.judgedRuns(); unjudged > 0 {
-		lines = append(lines, humanize.Count(unjudged, "further run")+" had no verdict")
+		lines = append(lines, humanize.Count(unjudged, "more run")+" had no verdict")
 	}
 	return lines
 }
@@ -85,10 +85,10 @@ func (s *Summary) excused() (parts []string) {
 		runs int
 		rest string
 	}{
-		{open, "failed with a long wait that is not confirmed"},
-		{dismissed, "failed with a long wait, excused because the machine was overloaded, and it did not appear again alone"},
-		{s.Runs[Slow], "failed with a long wait, excused because availability is not promised"},
-		{s.Excused, "failed a check, excused because the system may not be to blame"},
+		{open, "had an unconfirmed stall"},
+		{dismissed, "stalled on an overloaded machine, but not when rerun in isolation"},
+		{s.Runs[Slow], "stalled, which is expected because availability is not guaranteed"},
+		{s.Excused, "failed a check, which was tolerated because the system may not be to blame"},
 	} {
 		if group.runs > 0 {
 			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
@@ -96,7 +96,7 @@ func (s *Summary) excused() (parts []string) {
 	}
 
 	if len(s.LeftOut) > 0 {
-		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
+		parts = append(parts, "more violations of "+humanize.List(s.LeftOut)+" did not fit into the pods' results")
 	}
 	return parts
 }

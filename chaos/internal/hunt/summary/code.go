@@ -44,7 +44,7 @@ type Missed struct {
 }
 
 func (c *Code) counts() string {
-	return fmt.Sprintf("%s functions, %s blocks, and %s handlers of errors", c.Functions, c.Blocks, c.Handlers)
+	return fmt.Sprintf("%s functions, %s blocks, and %s error handlers", c.Functions, c.Blocks, c.Handlers)
 }
 
 // section is empty for nil.
@@ -53,18 +53,18 @@ func (c *Code) section() document.OnPages {
 		return nil
 	}
 
-	table := document.Table{Head: []string{"function", "place", "not covered"}}
+	table := document.Table{Head: []string{"function", "location", "not covered"}}
 	for _, m := range c.Missed {
 		table.Rows = append(table.Rows, document.Row(m.Function, m.Place, m.what()))
 	}
 	if c.More > 0 {
-		table.Legend = "The table begins with code for recovery and errors, and leaves out " + humanize.Count(c.More, "further function") + "."
+		table.Legend = "Recovery and error handling come first. Not shown: " + humanize.Count(c.More, "more function") + "."
 	}
 
 	return document.OnPages{
-		document.Part("Code that no run has reached"),
-		document.Say("", "Generated files do not count.",
-			"A process that exits by itself loses its counters, so what only such processes have executed is listed too."),
+		document.Part("Code that no run reached"),
+		document.Say("", "Generated files are excluded.",
+			"A process that exits on its own loses its coverage counters, so code that only such processes ran is listed too."),
 		table,
 	}
 }
@@ -78,7 +78,7 @@ func (m Missed) what() string {
 	for _, line := range m.Handlers {
 		lines = append(lines, strconv.Itoa(line))
 	}
-	return "the handling of errors at line " + humanize.List(lines)
+	return "error handling at line " + humanize.List(lines)
 }
 
 // CodeGap names the gap of a hunt without coverage.

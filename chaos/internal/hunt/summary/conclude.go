@@ -63,7 +63,7 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 	return verdict.Pass, s.passed(tried) + s.Scenarios.unfitClause()
 }
 
-var gaveUp = fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", BrokenMax)
+var gaveUp = fmt.Sprintf("the hunt gave up after %d consecutive runs failed to execute", BrokenMax)
 
 // doubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
 func (s *Summary) doubt(tried string, unjudged int) string {
@@ -78,7 +78,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	case s.Scenarios != nil && len(s.Scenarios.Stopped) > 0:
 		return s.Scenarios.StoppedText()
 	case s.Lost > 0:
-		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
+		return fmt.Sprintf("%s of the hunt did not report back; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case open && !s.Findings[0].isUnexplained():
 		return s.Findings[0].openText()
 	case s.doubtsText() != "":
@@ -90,14 +90,14 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	case s.Scenarios.mostlyMissed() != "":
 		return s.Scenarios.mostlyMissed()
 	case s.Proven == 0:
-		return "no run with a verified fault was judged; give the hunt more time with --for"
+		return "no run with a verified fault reached a verdict; raise --for"
 	case unjudged >= s.judgedRuns():
-		return fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), s.judgedRuns())
+		return fmt.Sprintf("%s had no verdict, and only %d had one", humanize.Count(unjudged, "run"), s.judgedRuns())
 	case len(defeating) > 0:
-		return fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
+		return fmt.Sprintf("most runs with %s had no verdict (see the summary); the others found nothing in %s",
 			humanize.Faults(defeating), tried)
 	case s.Unrepeated > 0:
-		return "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
+		return "a run tolerated a failed check or a slow start, and the hunt could not rerun it in isolation"
 	case mostlyWasted:
 		percent := 100 * s.Pace.Unjudged.Seconds() / (s.Pace.Unjudged + s.Pace.Judged).Seconds()
 		return fmt.Sprintf("runs that had no verdict took %.0f %% of the hunt's time; the others found nothing in %s", percent, tried)
@@ -109,13 +109,13 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 func (f *Finding) openText() string {
 	switch {
 	case f.ofCopies():
-		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+		return "the replicas differed at the end of a run, and the hunt could not tell whether one had diverged or was lagging"
 	case f.isPersistent():
-		return "a run failed again alone: " + Excuses[cmp.Or(f.Excuse, Overloaded)]
+		return "a run failed again in isolation: " + Excuses[cmp.Or(f.Excuse, Overloaded)]
 	case f.isUnexplained():
 		return fmt.Sprintf("a run failed with %q, and no overload was measured; it %s", f.Symptom, f.Repetitions())
 	}
-	return "progress stopped in a run, and the hunt could not repeat this run often enough"
+	return "a run stalled, and the hunt could not rerun it often enough to confirm the stall"
 }
 
 // Ended returns the number of runs that had the time to end, with the run without faults.
@@ -136,13 +136,13 @@ func (s *Summary) passed(tried string) string {
 	}
 
 	if accepted := len(s.namedDoubts()); accepted > 0 {
-		tried += "; " + humanize.Count(accepted, "accepted doubt")
+		tried += "; " + humanize.Count(accepted, "unconfirmed failure") + " accepted"
 	}
 
 	if known := s.Scenarios.occurred(); known > 0 {
-		return fmt.Sprintf("no new finding, %d known, in %s", known, tried) + s.Scenarios.knownClause()
+		return fmt.Sprintf("no new findings, %d known, in %s", known, tried) + s.Scenarios.knownClause()
 	}
-	return "no finding in " + tried
+	return "no findings in " + tried
 }
 
 // weight puts first the finding that decides the verdict. Pack keeps that one.

@@ -47,10 +47,10 @@ func (s *Summary) document(dir string) document.Document {
 
 // besideVerdict has what a reader needs to weigh the verdict, which is the beginning of a page. The console has it near its end.
 func (s *Summary) besideVerdict() []document.Block {
-	took := fmt.Sprintf("The hunt took %v, with the backend %s, %s at a time, and the seed %d.",
+	took := fmt.Sprintf("The hunt took %v (%s backend, %s at a time, seed %d).",
 		s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
-		took += " It was interrupted, or still runs."
+		took += " It was interrupted, or is still running."
 	}
 
 	blocks := append(document.OnPages{document.Say("", took)}, s.doubtBlocks()...)
@@ -82,7 +82,7 @@ func (s *Summary) next() document.Command {
 	switch {
 	case canTryFix:
 		first := s.Findings[0]
-		return next(first.fixCommand(first.Dir), fmt.Sprintf("when you have fixed finding %d", first.Number))
+		return next(first.fixCommand(first.Dir), fmt.Sprintf("after fixing finding %d", first.Number))
 	case s.Again == "" || s.list() == nil || s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
 		return document.Command{}
 	case len(s.list().Rest()) > 0:
@@ -90,7 +90,7 @@ func (s *Summary) next() document.Command {
 	case len(huntlist.WithStatus(s.list().Listed(), ledger.Untried)) > 0:
 		return next(s.Again+" --until list", "runs the rest of the list")
 	case s.Verdict == verdict.Pass:
-		return next(s.Again+" --for 1h", "searches further")
+		return next(s.Again+" --for 1h", "keeps searching")
 	}
 	return document.Command{}
 }

@@ -21,7 +21,7 @@ func (s *Summary) whatIsBroken() []document.Block {
 	switch {
 	case len(s.Findings) > 0:
 	case s.Verdict != verdict.Pass:
-		blocks = append(blocks, document.Statement("The hunt cannot tell. The line with its verdict says why."))
+		blocks = append(blocks, document.Statement("The hunt was inconclusive; the verdict gives the reason."))
 	case len(known) > 0:
 		blocks = append(blocks, document.Statement("The hunt found nothing new."))
 	default:
@@ -104,7 +104,7 @@ func (f *Finding) note() string {
 		sentences = append(sentences, "It "+f.Repetitions()+".", f.standing())
 	}
 	if len(f.Variants) > 0 {
-		sentences = append(sentences, "The page has "+humanize.Count(len(f.Variants), "further variant")+".")
+		sentences = append(sentences, "The page lists "+humanize.Count(len(f.Variants), "more variant")+".")
 	}
 	return strings.Join(sentences, " ")
 }
@@ -142,7 +142,7 @@ func furtherCommands(f *Finding) (blocks document.OnPages) {
 	}
 
 	if f.FirstDir != "" && f.FirstDir != f.Dir {
-		const why = "with the run before shrinking too: it may have failed the same check because of another bug"
+		const why = "also try the unshrunk run: a different bug may have failed the same check there"
 		blocks = append(blocks, document.Command{Label: "try fix", Text: f.fixCommand(f.FirstDir), Comment: why})
 	}
 	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
@@ -150,7 +150,7 @@ func furtherCommands(f *Finding) (blocks document.OnPages) {
 		blocks = append(blocks, document.Command{Label: "repeat", Text: replay, Comment: "in real time"})
 	}
 	if f.Folder == "" && f.Dir != "" {
-		blocks = append(blocks, document.Say("", "In place of FIXED, name the folder with your fix, which may be the same one."))
+		blocks = append(blocks, document.Say("", "Replace FIXED with the directory that contains your fix (it can be the same one)."))
 	}
 
 	if f.Schedule != "" && !f.isCrowded() { // otherwise the command that repeats it names the file
@@ -161,10 +161,10 @@ func furtherCommands(f *Finding) (blocks document.OnPages) {
 
 func (s *Summary) otherReports(f *Finding) (blocks document.OnPages) {
 	if f.FirstDir != f.Dir {
-		blocks = append(blocks, pageLine(s.findingLink(f, f.FirstDir), f.pageIn(f.FirstDir), "of the run that showed it first"))
+		blocks = append(blocks, pageLine(s.findingLink(f, f.FirstDir), f.pageIn(f.FirstDir), "first occurrence"))
 	}
 	if f.Ordinary != nil {
-		blocks = append(blocks, reportLine(s.runLink(f.Ordinary.Dir), "of the try in real time"))
+		blocks = append(blocks, reportLine(s.runLink(f.Ordinary.Dir), "rerun in real time"))
 	}
 	return blocks
 }
@@ -183,12 +183,12 @@ func (s *Summary) suspicionBlocks() []document.Block {
 	}
 
 	blocks := []document.Block{document.OnPages{
-		document.Section("Suspicions"),
-		document.Say("", "A correct service may do this too, so a suspicion does not change the verdict."),
+		document.Section("Inconclusive observations"),
+		document.Say("", "A correct service may also behave this way, so these don't affect the verdict."),
 	}}
 	for _, suspicion := range s.Table.Suspicions {
 		diagram := document.OnPages{s.Table.Picture(suspicion.Step)}
-		blocks = append(blocks, document.Say("suspect", suspicion.String()), reportLine(s.runLink(suspicion.Dir), ""), diagram)
+		blocks = append(blocks, document.Say("note", "inconclusive: "+suspicion.String()), reportLine(s.runLink(suspicion.Dir), ""), diagram)
 	}
 	return blocks
 }

@@ -54,7 +54,7 @@ func (s *Summary) scenarioTable() document.OnPages {
 
 	return document.OnPages{
 		document.Part("Scenarios"),
-		document.Say("", extent+".", "A scenario passes only if the lab has verified that its situation arose.",
+		document.Say("", extent+".", "A scenario passes only if the lab verified that its situation occurred.",
 			"`"+ownname.Command()+" list NAME` explains one."),
 		table,
 	}
@@ -104,7 +104,7 @@ func (s *Summary) furtherCounts() (blocks document.OnPages) {
 	add := func(label, text string) { blocks = append(blocks, document.Say(label, text)) }
 
 	if len(s.Workloads) > 0 {
-		add("runs of each workload", counted(s.Workloads))
+		add("runs per workload", counted(s.Workloads))
 	}
 	if s.HasRounds() {
 		add("random faults, one after another", s.Rounds.String())
@@ -118,7 +118,7 @@ func (s *Summary) furtherCounts() (blocks document.OnPages) {
 	add("random faults, in extreme conditions", s.Extremes.String())
 	add("speed", s.Pace.String())
 	if s.Examining > 0 {
-		add("further runs", s.examiningText())
+		add("extra runs", s.examiningText())
 	}
 
 	for _, u := range s.Undecided {
@@ -126,7 +126,7 @@ func (s *Summary) furtherCounts() (blocks document.OnPages) {
 		blocks = append(blocks, document.Say(label, strings.TrimSuffix(u.Reason, ".")).Seeing(s.runLink(u.Dir)))
 	}
 	if s.Table != nil {
-		blocks = append(blocks, reportLine(s.runLink(s.Table.FirstRun), "of the first run, without faults"))
+		blocks = append(blocks, reportLine(s.runLink(s.Table.FirstRun), "first run, without faults"))
 	}
 	return blocks
 }
@@ -134,21 +134,36 @@ func (s *Summary) furtherCounts() (blocks document.OnPages) {
 // outcomes explains the keys of Summary.Runs, in the order of the page.
 var outcomes = []struct{ word, onConsole, means string }{
 	{string(verdict.Pass), "passed", "every check passed"},
-	{Partly, "inconclusive", "no violation, but some fault is not verified or met no client; the run alone would be UNKNOWN"},
-	{Slow, "stalled", "no wrong answer, but the cluster or a follower stalled, which the system does not promise to avoid"},
-	{Accepted, "showed only known findings", "only violations that a known finding accepts"},
+	{Partly, "inconclusive", "no check failed, but a fault was unverified or affected no client; on its own, the run would be UNKNOWN"},
+	{Slow, "had an expected stall", "the cluster or a follower stalled, but the system does not guarantee availability"},
+	{Accepted, "showed only known findings", "all violations are covered by known findings"},
 	{string(verdict.Fail), "failed", "a violation"},
-	{string(verdict.Unknown), "had no verdict", "a check could not decide, or a long wait has an excuse"},
-	{string(verdict.Environment), "could not be executed", "could not be executed"},
-	{Stopped, "ended early", "the hunt ended it before its verdict"},
+	{string(verdict.Unknown), "had no verdict", "a check was inconclusive, or a stall may not be the system's fault"},
+	{string(verdict.Environment), "failed to execute", "the lab could not execute the run"},
+	{Stopped, "ended early", "the hunt ended before the run had a verdict"},
 }
 
 // OutcomeWord returns a key of Summary.Runs as the console and the pages show it.
 func OutcomeWord(key string) string {
-	if key == Partly {
+	switch key {
+	case Partly:
 		return "INCONCLUSIVE"
+	case Slow:
+		return "EXPECTED"
+	case Stopped:
+		return "NOT COVERED"
 	}
 	return key
+}
+
+// OutcomeReason explains an OutcomeWord that does not speak for itself. It is empty for a verdict and for a known finding.
+func OutcomeReason(key string) string {
+	for _, o := range outcomes {
+		if o.word == key && OutcomeWord(key) != key {
+			return o.means
+		}
+	}
+	return ""
 }
 
 // faultCounts returns a text such as "kill 57, pause 4", which begins with the most frequent type.

@@ -23,20 +23,20 @@ func (s *Summary) whatWasNotCovered() []document.Block {
 		blocks = append(blocks, document.OnConsole{notes(s.Scenarios.uncoveredLines()...)})
 	}
 	if len(s.NotPromised) > 0 {
-		blocks = append(blocks, notes("what the system does not promise: "+humanize.Faults(s.NotPromised)))
+		blocks = append(blocks, notes("not guaranteed by the system (not-promised): "+humanize.Faults(s.NotPromised)))
 	}
 	blocks = append(blocks, document.OnConsole{notes(s.Caveats()...)}, notes(s.Limits...), document.OnPages{notes(s.notTried()...)})
 
 	for _, e := range s.Excuses {
-		blocks = append(blocks, document.OnPages{document.Say("excused", e.String())})
+		blocks = append(blocks, document.OnPages{document.Say("expected", e.String())})
 	}
 	if len(s.Excuses) > 0 {
-		count := humanize.Count(len(s.Excuses), "kind") + " of waits or errors that a correct system can have too; see the page"
-		blocks = append(blocks, document.OnConsole{document.Say("excused", count)})
+		count := humanize.Count(len(s.Excuses), "kind") + " of delay or error that a correct system can also show; see the page"
+		blocks = append(blocks, document.OnConsole{document.Say("note", "expected: "+count)})
 	}
 
 	unfit := document.OnPages{document.Part("Scenarios that cannot run here"), notes(s.Scenarios.unfitLines()...)}
-	return append(blocks, unfit, s.Code.section(), document.OnConsole{notes("the page lists all that this hunt has left out")})
+	return append(blocks, unfit, s.Code.section(), document.OnConsole{notes("the page lists everything this hunt did not cover")})
 }
 
 // notTried returns a sentence for each further thing that a PASS of this hunt does not cover.
@@ -47,8 +47,8 @@ func (s *Summary) notTried() (lines []string) {
 		}
 	}
 
-	list("Possible, but not verified in any judged run", s.Untried(), "; a longer hunt tries more")
-	list("Only as the background of whole runs, and not as an aimed fault",
+	list("Not verified in any run with a verdict", s.Untried(), "; a longer hunt covers more")
+	list("Injected only as background noise, never as a targeted fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 
 	for _, gap := range s.Gaps {
@@ -61,8 +61,8 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, "Not checked: "+check)
 	}
 
-	list("Assertions that no run has reached", s.Unreached, "")
-	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or requests that no client sends.")
+	list("Assertions that no run reached", s.Unreached, "")
+	return append(lines, "A hunt is not exhaustive. It can miss bugs that need more time, more data, or requests that no client sends.")
 }
 
 // The room of the scenarios on the console. The pages have the row of each.
@@ -78,7 +78,7 @@ func (l *Scenarios) uncoveredLines() (lines []string) {
 		return nil
 	}
 	if untried := huntlist.WithStatus(l.Cells, ledger.Untried); len(untried) > 0 {
-		lines = append(lines, "the hunt ended before it had run "+humanize.Count(len(untried), "scenario"))
+		lines = append(lines, humanize.Count(len(untried), "scenario")+" not covered: the hunt ended first")
 	}
 	return slices.Concat(lines, atMost(l.missedLines(), missedMax), atMost(l.shortUnfitLines(), unfitMax))
 }
@@ -87,7 +87,7 @@ func atMost(lines []string, most int) []string {
 	if len(lines) <= most {
 		return lines
 	}
-	return append(lines[:most], PageFile+" has "+humanize.Count(len(lines)-most, "further reason"))
+	return append(lines[:most], PageFile+" has "+humanize.Count(len(lines)-most, "more reason"))
 }
 
 // missedLines returns a sentence for each reason for which scenarios were tried in vain, the most frequent first.
@@ -121,7 +121,7 @@ func (l *Scenarios) shortUnfitLines() (lines []string) {
 	for _, gap := range l.unfitBySize() {
 		what := gap.What
 		if names := namesOf(gap); len(names) > namesMax {
-			what = fmt.Sprintf("%s and %d further scenarios", names[0], len(names)-1)
+			what = fmt.Sprintf("%s and %d more scenarios", names[0], len(names)-1)
 		}
 		lines = append(lines, what+" cannot run here: "+gap.Why)
 	}

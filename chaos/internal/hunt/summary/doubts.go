@@ -62,7 +62,7 @@ func (s *Summary) namedDoubts() []doubt {
 		case missing.Why != "":
 			doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
 		case len(missing.Failing) > 1: // a single one has its line in its finding
-			doubts = append(doubts, doubt{text: "the findings have several exits, and one line declares them all", field: missing.Line()})
+			doubts = append(doubts, doubt{text: "the findings include several exits, which one line can declare", field: missing.Line()})
 		}
 	}
 
@@ -92,7 +92,7 @@ func (s *Summary) neverSucceeds(name string) bool {
 func (s *Summary) callDoubts() (doubts []doubt) {
 	for _, name := range sets.Filter(slices.Sorted(maps.Keys(s.Calls)), s.neverSucceeds) {
 		count := s.Calls[name]
-		d := doubt{text: fmt.Sprintf("%s has not succeeded in %s; the last error: %s", name, humanize.Count(count.Failed, "call"),
+		d := doubt{text: fmt.Sprintf("%s never succeeded in %s; last error: %s", name, humanize.Count(count.Failed, "call"),
 			humanize.Shorten(cmp.Or(count.Error, "no answer"), LineMax))}
 
 		works := func(function string) bool { return !s.neverSucceeds(calls.Function(function)) }
@@ -112,7 +112,7 @@ func (s *Summary) callDoubts() (doubts []doubt) {
 }
 
 func doubtOf(u Undecided) doubt {
-	d := doubt{text: "a run has no verdict, because " + u.Reason}
+	d := doubt{text: "a run had no verdict: " + u.Reason}
 	switch u.Check {
 	case string(verdict.WrongDescription): // the reason says what to correct
 	case PosixDisk:
@@ -169,14 +169,14 @@ func (s *Summary) doubtsText() string {
 	case 1:
 		return doubts[0].text
 	}
-	return doubts[0].text + "; and " + humanize.Count(len(doubts)-1, "more doubt")
+	return doubts[0].text + "; and " + humanize.Count(len(doubts)-1, "more unconfirmed failure")
 }
 
 // lines returns what a team adds to accept a doubt, and says where. No line accepts an application that fails without a fault.
 func (d doubt) lines() (advice string, lines []string) {
 	switch {
 	case d.field != "":
-		return "If that is no bug, set this in x-raftlab:", []string{d.field}
+		return "If this is expected, add to x-raftlab:", []string{d.field}
 	case len(d.known) == 0:
 		return "", nil
 	}
@@ -184,13 +184,13 @@ func (d doubt) lines() (advice string, lines []string) {
 	for _, f := range d.known {
 		lines = append(lines, known.Line(f))
 	}
-	return "To accept that for now, add this to the findings in your " + known.FileName + ":", lines
+	return "To accept this for now, add to the findings in your " + known.FileName + ":", lines
 }
 
 func (s *Summary) doubtBlocks() (blocks []document.Block) {
 	for _, d := range s.doubts() {
 		advice, lines := d.lines()
-		blocks = append(blocks, document.Say("doubt", d.text), document.Say("", advice), document.Code(lines))
+		blocks = append(blocks, document.Say("review", "unconfirmed failure: "+d.text), document.Say("", advice), document.Code(lines))
 	}
 	return blocks
 }

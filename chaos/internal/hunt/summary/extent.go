@@ -24,13 +24,13 @@ func (s *Summary) decideApplication() (verdict.Verdict, string) {
 
 	findings := humanize.Count(found, "new finding")
 	if found == 0 {
-		findings = "no new finding"
+		findings = "no new findings"
 	}
 	if known := len(t.KnownChecks()); known > 0 {
 		findings += fmt.Sprintf(", %d known", known)
 	}
 	if suspicions := len(t.Suspicions) + len(sets.Filter(s.Findings, (*Finding).IsDismissed)); suspicions > 0 && found == 0 {
-		findings += ", " + humanize.Count(suspicions, "suspicion")
+		findings += ", " + humanize.Count(suspicions, "inconclusive observation")
 	}
 
 	entries := t.Size("entry")
@@ -73,23 +73,23 @@ func (s *Summary) applicationDoubt() string {
 	case len(undecided) > 0 && undecided[0].AwaitsContainers():
 		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
 	case len(undecided) > 0:
-		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
+		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet; raise --for")
 	case s.doubtsText() != "":
 		return s.doubtsText()
 	case len(t.Unanswered()) > 0:
 		return "the invariant " + apptable.NotJudgedLines(t.Unanswered())[0]
 	case len(untried) > 0:
-		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
+		return fmt.Sprintf("the first pass has %s left and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
 	case len(noResult) > 0 && noResult[0].Link:
 		return "the first pass is inconclusive for " + noResult[0].Name() + ", which needs a load that uses the connection"
 	case len(noResult) > 0:
-		return "the first pass is inconclusive for " + noResult[0].Name() + ", and the summary says why"
+		return "the first pass is inconclusive for " + noResult[0].Name() + " (see the summary)"
 	case showsNothing && len(huntlist.WithStatus(t.Cells, ledger.NotObserved)) > 0:
-		return "no service shows a sign of work, so add a health check, a probe or a load"
+		return "no service shows any activity; add a health check, a probe or a load"
 	case showsNothing:
-		return "each entry is inconclusive or not covered, so give the hunt more time"
+		return "every entry is inconclusive or not covered; raise --for"
 	case s.Interrupted:
-		return "no new finding so far, but the hunt has not come to its end"
+		return "no new findings so far, but the hunt has not finished"
 	}
 	return t.UnfinishedText()
 }

@@ -37,7 +37,7 @@ func (e Extremes) String() string {
 // notTried is for the hunt of a cluster.
 func (e Extremes) notTried() (lines []string) {
 	if names := e.names(false); len(names) > 0 {
-		lines = append(lines, "Possible, but in no judged run of this hunt: "+strings.Join(names, "; "))
+		lines = append(lines, "Not part of any run with a verdict: "+strings.Join(names, "; "))
 	}
-	return append(lines, "No hunt draws: "+swarm.NeverDrawn)
+	return append(lines, "Never generated: "+swarm.NeverDrawn)
 }

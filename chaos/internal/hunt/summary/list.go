@@ -70,7 +70,7 @@ func testOf(c huntlist.Cell, findings []*Finding) verdict.Check {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Status.Word() + "; " + strings.Join(apptable.NotJudgedLines([]huntlist.Cell{c}), "; ")}
 	}
 	if c.Status == ledger.Passed {
-		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
+		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("recovered after %.1f s", c.Took.Seconds())}
 	}
 	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Meaning()}
 }

@@ -48,7 +48,7 @@ func (f *Finding) followersText() string {
 		sentences = append(sentences, "These checks fail only as a consequence: "+humanize.List(quoted)+".")
 	}
 	for _, follower := range f.Followers {
-		sentences = append(sentences, "Probably for the same cause, "+follower.Title+".")
+		sentences = append(sentences, "Probably for the same reason, "+follower.Title+".")
 	}
 	return strings.Join(sentences, " ")
 }
@@ -73,18 +73,18 @@ func (f *Finding) listedEvidence() string {
 	case f.ofVirtualTime() || f.AwaitsContainers():
 		sentences = append(sentences, f.standing())
 	case f.Faultless && f.Confirmed():
-		sentences = append(sentences, "Each copy would fail in this way, so the hunt has ended.")
+		sentences = append(sentences, "Every copy would fail the same way, so the hunt stopped.")
 	case f.Alone:
-		sentences = append(sentences, "This fault alone shows it in a fresh copy, and a copy without faults does not.")
+		sentences = append(sentences, "This fault alone reproduces it in a fresh copy; a copy without faults passes this check.")
 	case f.Confirmed():
-		sentences = append(sentences, "No single fault has shown it in a fresh copy, so it may need luck, or the earlier faults of its run.")
+		sentences = append(sentences, "No single fault reproduced it in a fresh copy, so it may depend on timing or on earlier faults in its run.")
 	case f.IsDismissed():
-		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+", so this is no finding.")
+		sentences = append(sentences, "It did not reproduce in "+humanize.Count(f.Tries, "fresh copy")+", so it is not a finding.")
 	case f.isUnexplained():
-		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+". It may be a rare race, so it prevents a PASS.")
+		sentences = append(sentences, "It did not reproduce in "+humanize.Count(f.Tries, "fresh copy")+". It may be a rare race, so it prevents a PASS.")
 	default:
-		why := cmp.Or(Excuses[f.Excuse], "no fresh copy has confirmed or dismissed it")
-		sentences = append(sentences, "It is no finding yet, but it prevents a PASS: "+why+".")
+		why := cmp.Or(Excuses[f.Excuse], "no fresh copy has confirmed it or ruled it out")
+		sentences = append(sentences, "It is not a finding yet, but it prevents a PASS: "+why+".")
 	}
 
 	if f.Alone && len(f.Entries) > 1 {
@@ -98,7 +98,7 @@ func (f *Finding) listedEvidence() string {
 	if f.ownStep() != nil && !f.namesStep() {
 		sentences = append(sentences, "In the diagram, "+f.Step.Condition+".")
 	} else if f.Step != nil && !f.namesStep() {
-		sentences = append(sentences, "Another run fails if "+f.Step.Condition+", which may be another bug.")
+		sentences = append(sentences, "Another run fails if "+f.Step.Condition+", which may be a different bug.")
 	}
 
 	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())

@@ -83,11 +83,11 @@ func readShards(dirs []string) (shards []*Summary, _ error) {
 
 		switch {
 		case s.Unstarted == "" && s.project() != first.project():
-			return nil, fmt.Errorf("%s is a hunt of another project than %s: %s, and not %s", dir, dirs[0], s.project(), first.project())
+			return nil, fmt.Errorf("%s tested a different project than %s: %s instead of %s", dir, dirs[0], s.project(), first.project())
 		case shard.Count != len(shards):
-			return nil, fmt.Errorf("%s is the shard %s, but %s is one of %d", dir, shard, dirs[0], len(shards))
+			return nil, fmt.Errorf("%s is shard %s, but %s is one of %d", dir, shard, dirs[0], len(shards))
 		case places[shard] != "":
-			return nil, fmt.Errorf("%s and %s are both the shard %s; give each shard once", places[shard], dir, shard)
+			return nil, fmt.Errorf("%s and %s are both shard %s; pass each shard once", places[shard], dir, shard)
 		}
 		places[shard] = dir
 		shards[shard.Number-1] = s
@@ -102,7 +102,7 @@ func readShard(dir string) (*Summary, Shard, error) {
 	case err != nil:
 		return nil, shard, err
 	case s.list() == nil || s.Table != nil && s.Table.BeforeLedger:
-		return nil, shard, fmt.Errorf("a hunt of an earlier release, or one without a list, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
+		return nil, shard, fmt.Errorf("cannot merge a hunt from an earlier release, or one without a list; its summary is %s", filepath.Join(dir, PageFile))
 	}
 
 	for _, f := range withFollowers(s.Findings) {

@@ -29,23 +29,23 @@ func (r *Ordinary) Passed() bool { return r.Tries > 0 && !r.Appeared && !r.Doubt
 func (r *Ordinary) String() string {
 	switch {
 	case r.Appeared:
-		return fmt.Sprintf("also appeared in real time (backend %s), in try %d", r.Backend, r.Tries)
+		return fmt.Sprintf("also reproduced in real time (%s backend), on attempt %d", r.Backend, r.Tries)
 	case r.Doubtful:
-		return fmt.Sprintf("also appeared in real time (backend %s), but this machine or the lab may be to blame for that try",
+		return fmt.Sprintf("also reproduced in real time (%s backend), but this machine or the lab may be to blame for that failure",
 			r.Backend)
 	case r.Tries == 0 && r.Problem != "":
-		return "could not be tried in real time: " + r.Problem
+		return "could not be rerun in real time: " + r.Problem
 	case r.Tries == 0:
-		return "was not tried in real time, because the hunt ended too soon for a try"
+		return "was not rerun in real time, because the hunt ended first"
 	}
 
-	text := fmt.Sprintf("did not appear in %s in real time (backend %s), where timing differs each time",
-		humanize.Count(r.Tries, "try"), r.Backend)
+	text := fmt.Sprintf("did not reproduce in %s in real time (%s backend), where timing varies from run to run",
+		humanize.Count(r.Tries, "attempt"), r.Backend)
 	if r.Other != "" {
-		text += "; a try had the verdict " + r.Other
+		text += "; one attempt ended in " + r.Other
 	}
 	if r.Problem != "" {
-		text += "; the next try could not be executed: " + r.Problem
+		text += "; the next attempt failed to execute: " + r.Problem
 	}
 	return text
 }

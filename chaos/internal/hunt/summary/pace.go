@@ -43,10 +43,10 @@ func (p *Pace) Join(other Pace) {
 func (p Pace) String() string {
 	var parts []string
 	if p.First > 0 {
-		parts = append(parts, fmt.Sprintf("the first run took %v with its builds", p.First.Round(time.Second)))
+		parts = append(parts, fmt.Sprintf("the first run took %v including builds", p.First.Round(time.Second)))
 	}
 	if p.Longest > 0 {
-		parts = append(parts, fmt.Sprintf("a further run took up to %v", p.Longest.Round(time.Second)))
+		parts = append(parts, fmt.Sprintf("later runs took up to %v", p.Longest.Round(time.Second)))
 	}
 	if p.Virtual.CPU > 0 {
 		parts = append(parts, "time passed at "+p.Virtual.String())
@@ -77,9 +77,9 @@ type Shrinks struct {
 
 // examiningText counts the runs that have examined findings.
 func (s *Summary) examiningText() string {
-	text := fmt.Sprintf("%d repeated and shrank violations", s.Examining)
+	text := fmt.Sprintf("%d to reproduce and shrink violations", s.Examining)
 	if s.CPU.Spent() > 0 {
-		text += fmt.Sprintf(", with %.0f %% of the CPU time", 100*s.CPU.Examining.Seconds()/s.CPU.Spent().Seconds())
+		text += fmt.Sprintf(", using %.0f %% of the CPU time", 100*s.CPU.Examining.Seconds()/s.CPU.Spent().Seconds())
 	}
 	return text
 }

@@ -97,7 +97,7 @@ func (s *Summary) compressed() ([]byte, error) {
 	return packed.Bytes(), err
 }
 
-const limitsLeftOut = "the summary of a pod was too large to say what it has not tried or checked"
+const limitsLeftOut = "a pod's summary was too large to include what it did not cover"
 
 // leaveOut removes what the sum of the parts will miss least. It reports whether there was anything to remove.
 func (s *Summary) leaveOut() bool {
@@ -177,7 +177,7 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 		sum.Reason += fmt.Sprintf("; not counted: %s without a result", humanize.Count(sum.Lost, "part"))
 	}
 	if sum.LostPods > 0 {
-		sum.Reason += fmt.Sprintf("; not counted: the runs and any findings of %s, whose seeds began again for the time that was left",
+		sum.Reason += fmt.Sprintf("; not counted: the runs and any findings of %s, whose seeds were restarted for the remaining time",
 			humanize.Count(sum.LostPods, "lost pod"))
 	}
 
@@ -283,7 +283,7 @@ func regroup(all []*Finding) []*Finding {
 func (s *Summary) keepSchedules(dir string, command func(file string) string) error {
 	keep := func(v *Finding, name string) error {
 		if v.Schedule == "" {
-			v.Repeat = "# the schedule was too long for the result of its part; hunt on one machine"
+			v.Repeat = "# the schedule was too long for the pod's result; hunt on a single machine"
 			return nil
 		}
 

@@ -15,7 +15,7 @@ func (s *Summary) roundsNotTried() []string {
 	if !s.HasRounds() || len(s.Rounds.Missing) == 0 {
 		return nil
 	}
-	return []string{"Situations that random faults have not brought about: " + strings.Join(s.Rounds.Missing, "; ")}
+	return []string{"Situations that random faults did not produce: " + strings.Join(s.Rounds.Missing, "; ")}
 }
 
 // HasDisk reports whether the hunt has judged a trial of the sweep.
@@ -25,18 +25,18 @@ func (s *Summary) HasDisk() bool { return s.Disk != nil && s.Disk.Trials > 0 }
 func (s *Summary) diskNotTried() (lines []string) {
 	switch {
 	case s.Disk == nil:
-		return []string{"Faults at disk calls: they need virtual time, three to five nodes that can run the scenarios, " +
+		return []string{"Faults at disk calls: these need virtual time, three to five nodes that can run the scenarios, " +
 			"and a kill, a power cut, a disk error or a hanging disk among the faults"}
 	case !s.HasDisk():
-		return []string{"Possible, but in no judged run of this hunt: faults at disk calls"}
+		return []string{"Not part of any run with a verdict: faults at disk calls"}
 	}
 
 	if untried := s.Disk.Faults - s.Disk.FaultsTried; untried > 0 {
-		lines = append(lines, fmt.Sprintf("Faults at disk calls that are left: %s of a fault, a call and a phase; the next hunt goes on with the rest",
+		lines = append(lines, fmt.Sprintf("Remaining faults at disk calls: %s of fault, call and phase; the next hunt continues with them",
 			humanize.Count(untried, "combination")))
 	}
 	if len(s.Disk.Missing) > 0 {
-		lines = append(lines, "Phases in which no run has shown a disk call: "+strings.Join(s.Disk.Missing, "; "))
+		lines = append(lines, "Phases in which no disk call was seen: "+strings.Join(s.Disk.Missing, "; "))
 	}
 	return lines
 }

@@ -77,7 +77,7 @@ func Parse(data []byte) (s Summary, err error) {
 			f.Alone && len(f.Entries) == 0
 	}
 	if err == nil && (s.Verdict == "" || slices.ContainsFunc(s.Findings, isBroken)) {
-		err = errors.New("it lacks the verdict or a finding")
+		err = errors.New("the verdict or a finding is missing")
 	}
 	if err != nil {
 		return Summary{}, fmt.Errorf("%s cannot be read: %w", DataFile, err)

@@ -43,7 +43,7 @@ func noteOf(c huntlist.Cell) string {
 	case ledger.Known:
 		return humanize.List(c.Known)
 	case ledger.Suspected:
-		return "a long wait is neither confirmed nor dismissed"
+		return "a stall was neither confirmed nor ruled out"
 	}
 	if c.Status == ledger.Passed && c.Warning != "" {
 		return strings.TrimPrefix(c.Evidence+"; warning: "+c.Warning, "; ")
@@ -98,7 +98,7 @@ func (l *Scenarios) mostlyMissed() string {
 		return len(sets.Filter(missed, func(other huntlist.Cell) bool { return alike(other.Evidence, c.Evidence) }))
 	}
 	usual := slices.MaxFunc(missed, func(a, b huntlist.Cell) int { return frequency(a) - frequency(b) })
-	return fmt.Sprintf("%d of %s inconclusive, such as %s: %s", len(missed), humanize.Count(tried, "tried scenario"), usual.Name(),
+	return fmt.Sprintf("%d of %s inconclusive, such as %s: %s", len(missed), humanize.Count(tried, "attempted scenario"), usual.Name(),
 		humanize.Shorten(usual.Evidence, LineMax/2))
 }
 
@@ -148,7 +148,7 @@ func (l *Scenarios) Extent() string {
 
 // countsBesidePassed returns a text such as "2 not covered" for each other status that a cell has.
 func countsBesidePassed(cells []huntlist.Cell) (counts []string) {
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NoResult, ledger.Untried} {
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Known, ledger.NoResult, ledger.Untried} {
 		if n := len(shownAs(cells, status)); n > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", n, status.Word()))
 		}

@@ -44,7 +44,7 @@ func (s *Shard) Set(text string) error {
 	number, badNumber := strconv.Atoi(before)
 	count, badCount := strconv.Atoi(after)
 	if errors.Join(badNumber, badCount) != nil || number < 1 || number > count || count > shardsMax {
-		return fmt.Errorf("use a form such as 2/4, for the second of four shards; there can be up to %d", shardsMax)
+		return fmt.Errorf("expected N/M, such as 2/4 for the second of four shards (at most %d)", shardsMax)
 	}
 
 	*s = Shard{Number: number, Count: count}

@@ -76,15 +76,15 @@ func (f *Finding) TriesMax() int {
 func (f *Finding) Repetitions() string {
 	switch {
 	case f.Tries == 0:
-		return "was not repeated, because the time for that ran out or no repetition had a verdict"
+		return "was not reproduced, because time ran out or no rerun had a verdict"
 	case f.Exact:
-		return "repeats exactly: a second run failed at the same moment in the same way"
+		return "reproduces exactly: a second run failed at the same moment in the same way"
 	case f.isPersistent():
-		return "appeared again alone"
+		return "reproduced in isolation"
 	case f.Repeated == 0:
-		return "did not appear again in " + humanize.Count(f.Tries, "repetition")
+		return "did not reproduce in " + humanize.Count(f.Tries, "rerun")
 	}
-	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
+	return fmt.Sprintf("reproduced in %d of %s", f.Repeated, humanize.Count(f.Tries, "rerun"))
 }
 
 // Standing is the value of Finding.Standing.

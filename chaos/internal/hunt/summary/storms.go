@@ -21,7 +21,7 @@ func (s Storms) plus(other Storms) Storms {
 func (s Storms) String() string {
 	text := humanize.Count(s.Executed, "period")
 	if s.Failover > 0 {
-		text += fmt.Sprintf(", scaled to a failover of %v", humanize.Duration(s.Failover))
+		text += fmt.Sprintf(", scaled to a failover time of %v", humanize.Duration(s.Failover))
 	}
 	if s.Earlier > 0 {
 		text += "; earlier hunts had " + humanize.Thousands(s.Earlier) + " more"

@@ -22,9 +22,9 @@ const withMax = 2
 func (f *Finding) Heading() string {
 	word := "Finding"
 	if f.ofVirtualTime() {
-		word = "Failure of virtual time"
+		word = "Virtual-time artifact"
 	} else if !f.Confirmed() {
-		word = "Unconfirmed violation"
+		word = "Unconfirmed failure"
 	}
 	return fmt.Sprintf("%s %d: %s", word, f.Number, f.Subject())
 }
@@ -66,7 +66,7 @@ func (f *Finding) faultsText() string {
 	case f.Step != nil:
 		return "if " + f.Step.Condition
 	case slices.Contains(f.Faults, string(fault.AtStep)):
-		return "after faults at steps, of which none has failed alone yet"
+		return "after several step faults, none of which has triggered it alone yet"
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
 	case f.isCrowded():
@@ -101,7 +101,7 @@ func (f *Finding) circumstances() string {
 		text += ", with " + humanize.List(f.Settings)
 	}
 	if f.Workload != "" {
-		text += ", in the workload " + f.Workload
+		text += ", in the " + f.Workload + " workload"
 	}
 
 	switch {
@@ -119,7 +119,7 @@ func (f *Finding) Evidence() string {
 		return f.listedEvidence()
 	}
 
-	seen := fmt.Sprintf("First seen after %v, and in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
+	seen := fmt.Sprintf("First seen after %v; seen in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
 	sentences := slices.Concat([]string{seen, "It " + f.Repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
 	return strings.Join(sets.Except(sentences, []string{""}), " ")
 }
@@ -128,34 +128,34 @@ func (f *Finding) Evidence() string {
 func (f *Finding) standing() string {
 	switch {
 	case f.ofVirtualTime():
-		return "It needs no fault, and containers do not show it, so this is no finding. What its run has not covered may name the cause."
+		return "It occurs without faults, but not in containers, so it is not a finding. The run's \"not covered\" notes may explain it."
 	case f.AwaitsContainers():
-		return "It needs no fault, and was not tried in containers, so virtual time may be to blame. It is no finding yet, but it prevents a PASS."
+		return "It occurs without faults and was not rerun in containers, so virtual time may be to blame. It is not a finding yet, but it prevents a PASS."
 	case f.Repeated > 0:
 		return ""
 	case f.Safety && f.Tries == 0:
-		return "The record of the run proves the violation."
+		return "The recorded run proves the violation."
 	case f.Safety:
-		return "The record of the run proves the violation; it depends on timing."
+		return "The recorded run proves the violation, which is timing-dependent."
 	case f.VirtualWait:
-		return "It counts all the same, because a busy machine cannot cause a wait in virtual time."
+		return "It still counts, because a busy machine cannot cause a stall in virtual time."
 	case f.isPersistent():
-		return "It is no finding, but it prevents a PASS: " + Excuses[cmp.Or(f.Excuse, Overloaded)] + "."
+		return "It is not a finding, but it prevents a PASS: " + Excuses[cmp.Or(f.Excuse, Overloaded)] + "."
 	case f.IsDismissed():
-		return "A busy machine can make clients wait, so this is no finding."
+		return "A busy machine can stall clients, so this is not a finding."
 	case f.isUnexplained():
 		return "It may be a rare race, so it prevents a PASS."
 	}
-	return "A long wait must repeat, so this is no finding yet, but it prevents a PASS."
+	return "A stall counts as a finding only once it reproduces. Until then, it prevents a PASS."
 }
 
 // otherRuns returns the sentences about further symptoms and variants.
 func (f *Finding) otherRuns() (sentences []string) {
 	if f.OnlyOrdinary {
-		sentences = append(sentences, "It comes from a try in real time.")
+		sentences = append(sentences, "It was found by a rerun in real time.")
 	}
 	if also := sets.Except(f.Also, f.Consequences); len(also) > 0 {
-		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+"; another finding has that, and both may have one cause.")
+		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+", which is a separate finding but may have the same cause.")
 	}
 
 	further := f.Consequences
@@ -167,10 +167,10 @@ func (f *Finding) otherRuns() (sentences []string) {
 	}
 
 	if len(f.Variants) > 0 {
-		sentences = append(sentences, "It has "+humanize.Count(len(f.Variants), "further variant")+", which may have other causes.")
+		sentences = append(sentences, "It has "+humanize.Count(len(f.Variants), "more variant")+", possibly with other causes.")
 	}
 	if f.Unlisted > 0 {
-		sentences = append(sentences, "There was no room for the variants of "+humanize.Count(f.Unlisted, "run")+".")
+		sentences = append(sentences, "The variants of "+humanize.Count(f.Unlisted, "run")+" are not listed.")
 	}
 	return sentences
 }
@@ -191,12 +191,12 @@ func (f *Finding) tries() (sentences []string) {
 		sentences = append(sentences, "Shrunk "+f.Shrunk+".")
 	}
 	if f.isCrowded() {
-		sentences = append(sentences, fmt.Sprintf("Its random faults consist of %d actions, and shrinking has not shown which it needs.", f.StormActions))
+		sentences = append(sentences, fmt.Sprintf("Its random faults consist of %d actions, and shrinking did not determine which are needed.", f.StormActions))
 	} else if len(f.Unproven) > 0 && f.Step == nil {
-		sentences = append(sentences, "Its run has "+faultsInWords(f.Unproven)+", but shrinking has not shown what it needs.")
+		sentences = append(sentences, "Its run has "+faultsInWords(f.Unproven)+", but shrinking did not determine what is needed.")
 	}
 	if f.ShrinkingCut {
-		sentences = append(sentences, "The time for shrinking ran out; you can go on with "+ownname.Command()+" shrink.")
+		sentences = append(sentences, "Shrinking ran out of time; continue with "+ownname.Command()+" shrink.")
 	}
 	if f.Ordinary != nil && f.Confirmed() {
 		sentences = append(sentences, "It "+strings.TrimSuffix(f.Ordinary.String(), ".")+".")
@@ -207,26 +207,26 @@ func (f *Finding) tries() (sentences []string) {
 // advice returns the sentences for a user whose system promises less than the hunt has asked.
 func (f *Finding) advice() (sentences []string) {
 	if f.ValueSize > 0 && !f.NeedsValues {
-		sentences = append(sentences, "Its run has "+f.values()+", and shrinking has not shown whether it needs them.")
+		sentences = append(sentences, "Its run has "+f.values()+", and shrinking did not determine whether they are needed.")
 	}
 	if f.PosixDisk {
-		sentences = append(sentences, "Its power cuts hit a disk that keeps no name without an fsync of its directory (names=posix).")
+		sentences = append(sentences, "Its power cuts hit a disk that loses directory entries unless the directory is fsynced (names=posix).")
 	}
 	if f.Model != "" {
-		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
-			"Unless you name a model, the hunt goes on with this one.")
+		sentences = append(sentences, "If the system guarantees less, set model: "+f.Model+".",
+			"Unless you set a model, the hunt continues with this one.")
 	}
 
 	mayBeNeedless := len(f.Faults) > 1 && !f.faultsProven() || len(f.RoundFaults) > 1 || f.isCrowded()
 	switch {
 	case !f.needsPromise() || !f.Confirmed():
 	case f.Promise == "durability":
-		sentences = append(sentences, "A kill may suffice in place of the power cut; hunt with --not-promised durability to see.")
+		sentences = append(sentences, "A kill may trigger it as well as a power cut; hunt with --not-promised durability to find out.")
 	case mayBeNeedless:
 		sentences = append(sentences, fmt.Sprintf(
-			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
+			"One fault assumes the %s guarantee; hunt with --not-promised %[1]s to see whether the others are enough.", f.Promise))
 	default:
-		sentences = append(sentences, "If the system does not promise this, set not-promised: "+f.Promise+".")
+		sentences = append(sentences, "If the system does not guarantee this, set not-promised: "+f.Promise+".")
 	}
 	return sentences
 }

@@ -186,9 +186,9 @@ func (s *Summary) JoinUndecided(u Undecided) (known bool) {
 
 // Excuses says what an excused run lacks, and what to do.
 var Excuses = map[Excuse]string{
-	Overloaded: "the system answered or recovered too late, but the machine was overloaded; stop its other work, or lower --parallel",
-	LabsDoubt:  "the system did not recover after the faults, but the lab or a fault may be to blame; the report of the run says why",
-	Unpromised: "the system did not recover after the faults, so no final read could show a lost write; " +
+	Overloaded: "the system responded or recovered too slowly, but the machine was overloaded; stop other work or lower --parallel",
+	LabsDoubt:  "the system did not recover after the faults, but the lab or a fault may be to blame; see the run's report",
+	Unpromised: "the system did not recover after the faults, so a lost write would have gone undetected; " +
 		"raise --converge-within, or add these faults to --not-promised",
 }
 

@@ -41,7 +41,7 @@ func (r Result) String() string {
 	case CaughtUp:
 		text += "; by then, no answer and no invariant showed a backlog"
 	case Undecided:
-		text += "; the trend under this load decided nothing"
+		text += "; the trend under this load was inconclusive"
 	}
 	return text
 }
@@ -55,13 +55,13 @@ func (r Result) Lag() string {
 	case last.hasCollapsed():
 		sign = fmt.Sprintf("%d of the last %d requests have failed", last.Failed, last.Failed+last.Succeeded)
 	default:
-		sign = fmt.Sprintf("%d requests wait for their answers", last.Open)
+		sign = fmt.Sprintf("%d requests are still pending", last.Open)
 	}
 	if r.Last.Problem != "" {
 		sign += " (" + r.Last.Problem + ")"
 	}
 
 	return fmt.Sprintf("is still behind %v after a burst of %s: %s, under %.2g requests a second; "+
-		"after a pause it bore this rate, so look for retries or other work that a backlog causes",
+		"it sustained this rate after a pause, so look for retries or other work that a backlog causes",
 		r.Followed, humanize.Count(r.Requests, "request"), sign, r.Rate)
 }

@@ -88,7 +88,7 @@ func (t Trial) Condition() string {
 	words := strings.NewReplacer("MESSAGE", message, "SENDER", sender, "RECEIVER", receiver, "ERROR", s.errorPhrase())
 	text := words.Replace(s.Fault.Type().Sentence)
 	if s.RepeatsAfterwards() {
-		text = "the same request comes again after its end"
+		text = "the same request is repeated after it completes"
 	}
 
 	if s.Times > 1 {
@@ -96,7 +96,7 @@ func (t Trial) Condition() string {
 	}
 	switch {
 	case s.AtStart():
-		text += ", during its start"
+		text += ", during startup"
 	case s.Request != "":
 		text += ", in the request " + s.Request
 	}
@@ -168,7 +168,7 @@ func ParseStrike(params map[string]string) (Strike, error) {
 		}
 		name, err := url.QueryUnescape(params[param])
 		if err != nil {
-			return s, fmt.Errorf("%s=%s has a wrong escape; write + for a space, and %%25 for %%", param, params[param])
+			return s, fmt.Errorf("%s=%s has an invalid escape; write + for a space, and %%25 for %%", param, params[param])
 		}
 		*names[i] = name
 	}

@@ -125,7 +125,7 @@ func (m *moment) awaitTimeout(c *conn) (fate string, _ error) {
 		}
 		return fate, nil
 	}
-	return fmt.Sprintf("%s gives it up within %v", client, humanize.Duration(time.Since(c.muted))), m.unmute(m.uncancelled, c)
+	return fmt.Sprintf("%s gives up within %v", client, humanize.Duration(time.Since(c.muted))), m.unmute(m.uncancelled, c)
 }
 
 // mayLackTimeout reports whether a careful client could wait for ever too. The silence then ends before the verdict, and gives only a

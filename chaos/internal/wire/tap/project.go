@@ -111,7 +111,7 @@ func (p *Project) start(ctx context.Context, id int64, name string, limit time.D
 
 	go func() {
 		defer close(e.done)
-		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no end within %v", limit.Round(time.Second)))
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit.Round(time.Second)))
 		defer cancel()
 
 		problem := p.Application.Request(ctx, name, e.ID)

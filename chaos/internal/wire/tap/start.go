@@ -69,7 +69,7 @@ func (t *trial) tryAtStart(ctx context.Context) error {
 	uncancelled := context.WithoutCancel(ctx)
 	container, runs := t.Application.ContainerOf(t.Strike.Sender)
 	if !runs {
-		t.Evidence = t.Strike.Sender + " has no container that runs"
+		t.Evidence = t.Strike.Sender + " has no running container"
 		return nil
 	}
 

@@ -84,7 +84,7 @@ func (t *trial) repeat(ctx context.Context) error {
 	}
 
 	if t.Strike.InBackground() {
-		t.Evidence = cmp.Or(t.Evidence, "the message did not come")
+		t.Evidence = cmp.Or(t.Evidence, "the message was never sent")
 	}
 	t.Evidence = cmp.Or(t.Evidence, humanize.Count(misses, "request")+" succeeded without this message")
 	return nil

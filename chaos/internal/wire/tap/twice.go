@@ -17,7 +17,7 @@ func (m *moment) Repeat() error {
 	m.await(m.ctx, m.request.Took+overdue, func() bool { return second.ended })
 	m.awaitSilence(m.ctx, m.trace, m.silence())
 
-	m.mark(fmt.Sprintf("held back for %v, while the same request comes again", m.lasted()))
+	m.mark(fmt.Sprintf("held back for %v, while the same request is repeated", m.lasted()))
 	m.note(m.hit.Name + " arrives")
 	err := m.release(m.hit.conn)
 	m.locked(func() { m.trace.last = time.Now() })
@@ -26,7 +26,7 @@ func (m *moment) Repeat() error {
 }
 
 func (m *moment) repeatAfterwards() error {
-	m.mark("the same request comes again after the end of this one")
+	m.mark("the same request is repeated after this one completes")
 	if err := m.release(m.hit.conn); err != nil {
 		return err
 	}
@@ -39,6 +39,6 @@ func (m *moment) repeatAfterwards() error {
 }
 
 func (m *moment) beginAgain() *execution {
-	m.note(fmt.Sprintf("request %d comes again", m.first.ID))
+	m.note(fmt.Sprintf("request %d is repeated", m.first.ID))
 	return m.start(m.ctx, m.first.ID, m.request.Name, m.requestLimit())
 }
