@@ -126,7 +126,7 @@ type Symptom string
 
 const (
 	Down      Symptom = "down"
-	Crashes   Symptom = "crashes" // it has died of a signal such as SIGSEGV, whether or not it runs again
+	Crashes   Symptom = "crashes" // it has died of a signal such as SIGSEGV or of a runtime error, whether or not it runs again
 	Paused    Symptom = "paused"
 	Restarts  Symptom = "restarts"
 	Unhealthy Symptom = "unhealthy"

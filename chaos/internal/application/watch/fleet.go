@@ -21,6 +21,14 @@ func (f fleet) running() []*container {
 	return slices.DeleteFunc(slices.Clone(f.containers), func(c *container) bool { return c.job })
 }
 
+// checked returns the containers that get a verdict: the running ones, and each job that has crashed before a restart let it finish.
+func (f fleet) checked() []*container {
+	return slices.DeleteFunc(slices.Clone(f.containers), func(c *container) bool {
+		hasHiddenCrash := c.crash.Symptom != "" && c.state.Exit == 0
+		return c.job && !hasHiddenCrash
+	})
+}
+
 func (f fleet) containerNamed(name string) *container {
 	i := slices.IndexFunc(f.containers, func(c *container) bool { return c.name == name })
 	if i < 0 {

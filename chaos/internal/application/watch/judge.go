@@ -20,7 +20,7 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 	var undecided []string // services that neither work nor have failed yet
 	var stranded []string  // see application.Recovery
 
-	for _, c := range w.running() {
+	for _, c := range w.checked() {
 		hasFailed := func(t trouble) bool { return t.Container == c.name && t.Symptom != application.LoadFails }
 		if slices.ContainsFunc(a.found, hasFailed) {
 			continue

@@ -46,6 +46,21 @@ func TestASlowJobIsNoTrouble(t *testing.T) {
 	}
 }
 
+func TestAJobThatFinishesAfterARestartFailsOnlyIfItHasCrashed(t *testing.T) {
+	for code, want := range map[int][]string{139: {"migrate: crashes"}, 1: nil} {
+		p := &project{extra: "migrate", state: func(name string, since time.Duration, s *containers.State) {
+			s.Running = name != "migrate" || since+healAt < 12*time.Second
+		}}
+		p.exit = containers.Exit{Node: "migrate", Code: code}
+
+		r, err := p.run(t, application.System{})
+		hasCheck := slices.Contains(r.Services(), "migrate")
+		if err != nil || !slices.Equal(symptoms(r), want) || hasCheck != (want != nil) {
+			t.Errorf("exit code %d: the troubles of %v are %q, with the error %v", code, r.Services(), symptoms(r), err)
+		}
+	}
+}
+
 func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 	p := &project{
 		state:  func(_ string, _ time.Duration, s *containers.State) { s.Started = s.Started.Add(-40 * time.Second) },

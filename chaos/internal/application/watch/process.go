@@ -1,12 +1,18 @@
 package watch
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
 )
@@ -86,11 +92,38 @@ func (w *Watch) noteExit(exit containers.Exit) {
 	defer w.mu.Unlock()
 
 	c := w.containerNamed(exit.Node)
-	signal := exits.FatalSignal(exit)
-	if c == nil || signal == "" || c.crash.Symptom != "" || w.isOutside(c) {
+	bug := cmp.Or(exits.FatalSignal(exit), fatalBug(exit))
+	if c == nil || bug == "" || c.crash.Symptom != "" || w.isOutside(c) {
 		return
 	}
-	c.crash = c.trouble(application.Crashes, fmt.Sprintf("crashed with %s (exit code %d)", signal, exit.Code), exit.At)
+	c.crash = c.trouble(application.Crashes, fmt.Sprintf("crashed with %s (exit code %d)", bug, exit.Code), exit.At)
+}
+
+// The last words with which a runtime ends a process for a bug in it. A program may call panic or abort on purpose, as when its database is
+// down, so neither counts by itself. Nor does a lack of memory, which a fault may cause.
+var (
+	goBug = regexp.MustCompile(`^panic: (runtime error: |interface conversion: |assignment to entry in nil map|` +
+		`(send on|close of) (closed|nil) channel|sync: )|^fatal error: (concurrent map |all goroutines are asleep|stack overflow|sync: )`)
+	nativeBug = regexp.MustCompile(`^(Assertion |SUMMARY: \w+Sanitizer)`)
+)
+
+// fatalBug quotes the bug for which a runtime has ended a process. It is empty if the program may have chosen to exit.
+func fatalBug(exit containers.Exit) string {
+	const goPanic, abort = 2, 128 + int(syscall.SIGABRT)
+	if exit.Code != goPanic && exit.Code != abort {
+		return ""
+	}
+
+	reports := slices.DeleteFunc(panics.Find(exit.Log), panics.Report.IsStack)
+	if len(reports) == 0 {
+		return ""
+	}
+
+	last := reports[len(reports)-1] // the process has survived the others
+	if goBug.MatchString(last.First) || exit.Code == abort && nativeBug.MatchString(last.Message) {
+		return strconv.Quote(application.Shorten(last.Message))
+	}
+	return ""
 }
 
 // judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.

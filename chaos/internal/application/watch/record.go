@@ -27,7 +27,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		r.Blind = w.listener.Blind()
 	}
 
-	for _, c := range w.running() {
+	for _, c := range w.checked() {
 		if !w.firstFault.IsZero() {
 			_ = w.readLog(ctx, c) // the run reports a log that cannot be read
 		}

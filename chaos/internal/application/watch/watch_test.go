@@ -93,6 +93,35 @@ func TestOnlyASignalThatNoProgramChoosesFailsAServiceThatRunsAgain(t *testing.T)
 	}
 }
 
+func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
+	const stack = "\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:7 +0x1d\n"
+	const index = "panic: runtime error: index out of range [0] with length 0" + stack
+	const assertion = "worker: queue.c:41: pop: Assertion `q->length > 0' failed.\n"
+	survived := strings.Repeat("http: panic serving 10.0.0.1:80: runtime error: integer divide by zero"+stack, 100)
+
+	for name, c := range map[string]struct {
+		code    int
+		log     string
+		crashes bool
+	}{
+		"a wrong index":           {2, index, true},
+		"a race":                  {2, "fatal error: concurrent map writes" + stack, true},
+		"a closed channel":        {2, survived + "panic: send on closed channel" + stack, true},
+		"a failed assertion":      {134, assertion, true},
+		"a panic on purpose":      {2, "panic: dial tcp: connection refused" + stack, false},
+		"the same, after a bug":   {2, index + "panic: no database" + stack, false},
+		"panics that it survived": {2, survived, false},
+		"no memory":               {2, "fatal error: runtime: out of memory" + stack, false},
+		"an abort on purpose":     {134, "terminate called after throwing an instance of 'pqxx::broken_connection'\n", false},
+		"a kill":                  {137, index + assertion, false},
+	} {
+		r, err := (&project{exit: containers.Exit{Node: "worker", Code: c.code, Log: c.log}}).run(t, application.System{})
+		if got := symptoms(r); err != nil || slices.Contains(got, "worker: crashes") != c.crashes || len(got) > 1 {
+			t.Errorf("%s: the troubles are %q, with the error %v", name, got, err)
+		}
+	}
+}
+
 func TestARecoveryWithinTheLimitIsMeasured(t *testing.T) {
 	const took = 12 * time.Second
 	for name, p := range map[string]*project{
