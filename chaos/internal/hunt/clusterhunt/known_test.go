@@ -66,6 +66,33 @@ func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
 	}
 }
 
+func TestAMissedWriteNeedsItsOwnLineBesideAKnownStaleRead(t *testing.T) {
+	missingUnder := func(kind fault.Kind) change {
+		return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.StaleRead)}}
+				if slices.ContainsFunc(r.Faults, func(f fault.Record) bool { return f.Fault.Kind == kind }) {
+					r.Moments[0].Kind = string(diagnosis.MissedWrite)
+				}
+				return r, err
+			}
+		}
+	}
+	_, onlyStale, _ := hunted(t, staleReads, runsAfter(10), missingUnder(""))
+	_, both, _ := hunted(t, staleReads, runsAfter(10), missingUnder(fault.Pause))
+
+	s, _, _ := hunted(t, staleReads, runsAfter(10), missingUnder(fault.Pause), knownOf(t, onlyStale))
+	if s.Verdict != verdict.Fail || !strings.Contains(s.Page(), `- {check: "linearizable: missed-write"`) {
+		t.Errorf("with only the stale read accepted:\n%s", s.Page())
+	}
+	s, _, _ = hunted(t, staleReads, runsAfter(10), missingUnder(fault.Pause), knownOf(t, both))
+	if s.Verdict != verdict.Pass {
+		t.Errorf("with the file of the same hunt:\n%s", s.Page())
+	}
+}
+
 func TestAKnownFindingNamesTheVagueSymptomThatItHasAccepted(t *testing.T) {
 	missingWrites := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute

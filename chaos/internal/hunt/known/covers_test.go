@@ -31,7 +31,7 @@ func accepts(t *testing.T, version, fields string, run verdict.Result) bool {
 	return len(symptoms.Accepted(func(s failure.Symptom) bool { return read[0].Covers(s, run) })) == len(symptoms)
 }
 
-var versions = []string{"", "version: 2", "version: 3", "version: 4"}
+var versions = []string{"", "version: 2", "version: 3", "version: 4", "version: 5"}
 
 func TestAFindingThatFitsManyBugsAcceptsOnlyTheErrorsThatItLists(t *testing.T) {
 	stall := failing(checklist.Availability)
@@ -110,6 +110,22 @@ func TestAnErrorWithANumberIsRefusedBecauseItCanNeverMatch(t *testing.T) {
 	_, err := parse([]byte("findings: [{check: converged, entries: ['*'], errors: ['entry 17 is gone']}]"))
 	if err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyAnOldFindingForAStaleReadAcceptsAMissedWrite(t *testing.T) {
+	run := failing("linearizable")
+	run.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite), At: time.Second}}
+
+	for kind, inLatest := range map[diagnosis.Symptom]bool{
+		diagnosis.StaleRead: false, diagnosis.FollowerRead: false, diagnosis.MissedWrite: true, diagnosis.LostWrite: true,
+	} {
+		for _, version := range versions {
+			want := inLatest || version != "version: 5"
+			if accepts(t, version, "check: 'linearizable: "+string(kind)+"'", run) != want {
+				t.Errorf("%s %s: want %t", version, kind, want)
+			}
+		}
 	}
 }
 

@@ -35,7 +35,7 @@
 //
 // A hunt that has read an old file writes its own in the old version too, because a later one would change what the findings accept.
 //
-//   - Versions 3 and 4 mean the same.
+//   - Versions 3 and 4: a finding for a stale read also accepts a missed write, although that may be a lost one.
 //   - Version 2: a finding without faults accepts its failure, whichever special faults that needs. For the exit of a node, a listed fault
 //     may also have been injected after the exit.
 //   - No version: in addition, each plan counts as a partition, so "faults: [partition]" accepts the failure under any plan.

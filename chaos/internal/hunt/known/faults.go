@@ -106,7 +106,8 @@ func (f Faults) telling() Faults {
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
 	mayBeOtherBug := failure.Parse(f.Check).LacksFunction(s) || len(f.Unlisted(s.ErrorsIn(run))) > 0
-	if f.OnlyHit() || !f.names(s) || isFormerlyApart || mayBeOtherBug {
+	mayBeLoss := f.Strict && MayHideLoss(f.Check, s.Diagnosed())
+	if f.OnlyHit() || !f.names(s) || isFormerlyApart || mayBeOtherBug || mayBeLoss {
 		return false
 	}
 
@@ -117,6 +118,12 @@ func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 
 	mayNameLaterFaults := !f.Complete && s.Exit != nil // exits had no time before version 3
 	return f.hasFaultsIn(run.Faults, at) || mayNameLaterFaults && f.hasFaultsIn(run.Faults, 0)
+}
+
+// MayHideLoss reports whether a check accepts no lost write, and a symptom that it could explain may be one.
+func MayHideLoss(check string, symptom diagnosis.Symptom) bool {
+	accepted := failure.Parse(check).Diagnosed()
+	return symptom == diagnosis.MissedWrite && accepted.Explains(symptom) && !accepted.Loses()
 }
 
 // names reports whether a symptom is, or may be, that of the finding. A stale read without a role may have any bug behind it that explains

@@ -38,6 +38,8 @@ type Finding struct {
 	Exact bool `yaml:"-" json:"exact,omitempty"`
 	// Complete means that Faults has each special type that the bug needs, also if it is empty. The version of its file tells.
 	Complete bool `yaml:"-" json:"complete,omitempty"`
+	// Strict means that it accepts a missed write only if it names that or a lost write. The version of its file tells.
+	Strict bool `yaml:"-" json:"strict,omitempty"`
 }
 
 // Hit limits a finding to the requests that a fault has hit.

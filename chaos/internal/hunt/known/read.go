@@ -165,6 +165,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		}
 		f.Exact = version >= exactVersion && len(f.Faults) > 0
 		f.Complete = version >= completeVersion
+		f.Strict = version >= latestVersion
 		entries += len(f.Entries) + len(f.Errors)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; use * to match many", entriesMax)

@@ -14,7 +14,8 @@ import (
 const (
 	exactVersion    = 2 // see Finding.Exact; it begins with 4c2df3b7
 	completeVersion = 3 // see Finding.Complete; it begins with 53ff2cc6
-	latestVersion   = 4 // means the same as 3
+	lenientVersion  = 4 // means the same as 3
+	latestVersion   = 5 // see Finding.Strict
 )
 
 // versionOf returns 1 for findings that need no version.
@@ -22,8 +23,10 @@ func versionOf(findings []Finding) int {
 	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
 	complete := len(findings) > 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return !f.Complete })
 	switch {
-	case complete:
+	case complete && !slices.ContainsFunc(findings, func(f Finding) bool { return !f.Strict }):
 		return latestVersion
+	case complete:
+		return lenientVersion
 	case len(withFaults) > 0 && !slices.ContainsFunc(withFaults, func(f Finding) bool { return !f.Exact }):
 		return exactVersion
 	}

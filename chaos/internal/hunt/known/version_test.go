@@ -34,7 +34,7 @@ func TestOnlyAFileWithoutAVersionTakesEachChainForAPartition(t *testing.T) {
 }
 
 func TestAFileOfALaterVersionIsRefused(t *testing.T) {
-	_, err := parse([]byte("version: 5\nfindings: []"))
+	_, err := parse([]byte("version: 6\nfindings: []"))
 	if err == nil || !strings.Contains(err.Error(), "version: 2") {
 		t.Errorf("got the error %v", err)
 	}

@@ -190,6 +190,7 @@ func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Find
 			k := known.Finding{Check: nameBeside(listed, symptom), Faults: faults, Entries: []string{known.All}}
 			k.Exact = exact && len(faults) > 0
 			k.Complete = f.ProvesNeeds
+			k.Strict = f.ProvesNeeds
 
 			hasIt := func(other known.Finding) bool {
 				hasFaults := other.Faults.Within(faults) && len(other.Unnamed(faults.Special())) == 0
@@ -254,7 +255,7 @@ func (f *Finding) countingVariants() []*Finding {
 	return sets.Filter(f.AllVariants(), func(v *Finding) bool { return v.Confirmed() || v.isUnexplained() })
 }
 
-// confirmedSymptoms returns what a team must accept. A vague symptom needs no line beside one that explains it.
+// confirmedSymptoms returns what a team must accept. A vague symptom needs no line beside one that accepts it.
 func (f *Finding) confirmedSymptoms() (names []string) {
 	for _, v := range f.countingVariants() {
 		if v.ProvesNeeds {
@@ -268,7 +269,8 @@ func (f *Finding) confirmedSymptoms() (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool {
 		isWholeCheck := !f.ProvesNeeds && name != f.Symptom && name == failure.Parse(f.Symptom).Check
 		explains := func(other string) bool {
-			return failure.Parse(other).Diagnosed().Explains(failure.Parse(name).Diagnosed())
+			vague := failure.Parse(name).Diagnosed()
+			return failure.Parse(other).Diagnosed().Explains(vague) && !known.MayHideLoss(other, vague)
 		}
 		return isWholeCheck || slices.ContainsFunc(all, explains)
 	})

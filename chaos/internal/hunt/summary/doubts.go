@@ -132,7 +132,7 @@ func doubtOf(u Undecided) doubt {
 }
 
 func acceptingName(check, entry string) []known.Finding {
-	return []known.Finding{{Check: check, Entries: []string{entry}, Complete: true}}
+	return []known.Finding{{Check: check, Entries: []string{entry}, Complete: true, Strict: true}}
 }
 
 // accepts reports whether a known finding stands for a named doubt.
