@@ -44,7 +44,7 @@ func TestATryThatFailsInTheSameWayOnABusyMachineIsNotSaidToLackTheFinding(t *tes
 
 	var tries summary.Ordinary
 	o.CountAsOrdinary(&summary.Finding{Ordinary: &tries}, o.Symptoms)
-	if text := tries.String(); strings.Contains(text, "did not appear") || tries.Appeared || tries.Passed() {
+	if text := tries.String(); strings.Contains(text, "did not reproduce") || tries.Appeared || tries.Passed() {
 		t.Errorf("the finding %s", text)
 	}
 }

@@ -402,7 +402,7 @@ func TestTheRestartsAndErrorsOfALongMigrationAreNotUsual(t *testing.T) {
 func TestAServiceThatEndsEarlyInOneCopyIsNoJob(t *testing.T) {
 	first := expect(t, new(project))
 	p := &project{state: func(name string, _ time.Duration, s *containers.State) { s.Running = name != "worker" }}
-	if _, err := p.run(t, application.System{Baseline: first.Baseline}); err == nil || !strings.Contains(err.Error(), "worker has ended") {
+	if _, err := p.run(t, application.System{Baseline: first.Baseline}); err == nil || !strings.Contains(err.Error(), "worker exited") {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -85,7 +85,7 @@ func TestAConnectionOfTheStartNeedNotComeAgain(t *testing.T) {
 func TestAnIdleConnectionThatDoesNotComeAgainIsOnlyASuspicion(t *testing.T) {
 	for back, suspected := range map[time.Duration]bool{never: true, 10 * time.Second: false} {
 		r := expect(t, &project{sockets: pollingEvery(never, struck, back)})
-		named := len(r.Suspicions) == 1 && strings.Contains(r.Suspicions[0].Text, "a load that makes worker use db would decide")
+		named := len(r.Suspicions) == 1 && strings.Contains(r.Suspicions[0].Text, "add a load that makes worker use db")
 		if named != suspected {
 			t.Errorf("if it is back after %v, the suspicions are %v", back, r.Suspicions)
 		}

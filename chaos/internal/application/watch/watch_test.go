@@ -180,7 +180,7 @@ func TestAnErrorOfTheStartIsNewIfItHadStopped(t *testing.T) {
 func TestAnApplicationThatIsBrokenFromTheStartIsRefused(t *testing.T) {
 	for want, p := range map[string]*project{
 		"api fails its health check with exit code 2: no connection": {health: func(time.Duration) containers.Output { return failed }},
-		"db has ended with exit code 3": {state: func(name string, _ time.Duration,
+		"db exited with code 3": {state: func(name string, _ time.Duration,
 			s *containers.State) {
 			s.Running, s.Exit = name != "db", 3
 		}},

@@ -65,7 +65,7 @@ func TestAnExtremeThatDoesNotFitIsAGapWithItsReason(t *testing.T) {
 		why     string
 	}{
 		{Subject{Leader: true, Virtual: true, SmallValues: true}, backlog, "64 KiB"},
-		{Subject{Leader: true, Virtual: true, NotPromised: scope.Exceptions{"restarts"}}, openWrites, "promise restarts"},
+		{Subject{Leader: true, Virtual: true, NotPromised: scope.Exceptions{"restarts"}}, openWrites, "guarantee restarts"},
 		{Subject{Leader: true, JournalsNames: true}, posixDisk, "--promised posix-disks"},
 		{Subject{Leader: true, Clusters: [][]string{Names(7)}}, oneVoter, "five nodes"},
 		{Subject{Virtual: true}, youngCluster, "status"},

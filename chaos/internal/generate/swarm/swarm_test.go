@@ -113,7 +113,7 @@ func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
 			}
 		}
 	})
-	if gaps := fmt.Sprint(s.Gaps); !strings.Contains(gaps, "power-cut, power-off the settings say that the system does not promise durability") {
+	if gaps := fmt.Sprint(s.Gaps); !strings.Contains(gaps, "power-cut, power-off per the settings, the system does not guarantee durability") {
 		t.Errorf("the gaps do not name the power cuts: %s", gaps)
 	}
 }

@@ -35,7 +35,7 @@ func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
 	s, _ := a.hunt(t, accepting(knownOf(t, dir)...))
 
 	all := len(s.Table.Listed())
-	if want := fmt.Sprintf("no new finding, 2 known; %d of %d", all-2, all); s.Verdict != verdict.Pass || !strings.HasPrefix(s.Reason, want) {
+	if want := fmt.Sprintf("no new findings, 2 known; %d of %d", all-2, all); s.Verdict != verdict.Pass || !strings.HasPrefix(s.Reason, want) {
 		t.Errorf("%s %s, want %s", s.Verdict, s.Reason, want)
 	}
 }
@@ -58,9 +58,9 @@ func TestTheFileOfAFirstPassHasEachFailingEntryOfABatch(t *testing.T) {
 
 func TestAKnownFindingHidesNoOther(t *testing.T) {
 	for title, a := range map[string]*app{
-		"api does not work again after kill at db": newApp().failing(after(killOfDB), apiWorks),
-		violated + " after kill at db":             newApp().failing(after(killOfDB), invariant),
-		deadWorker + " after reset at api → db":    newApp().failing(after(resetOfLink), workerWorks),
+		"api does not recover after kill at db": newApp().failing(after(killOfDB), apiWorks),
+		violated + " after kill at db":          newApp().failing(after(killOfDB), invariant),
+		deadWorker + " after reset at api → db": newApp().failing(after(resetOfLink), workerWorks),
 	} {
 		s, _ := a.failing(after(killOfDB), workerWorks).hunt(t, untilFirstPass, accepting(deadAfterKill))
 		wantResult(t, s, verdict.Fail, title)
@@ -75,7 +75,7 @@ func TestAKnownFindingIsAcceptedUntilTheEndOfItsLastDay(t *testing.T) {
 		})
 
 		said := s.KnownLines()[0]
-		if s.Verdict != want || strings.Contains(said, "last day") != (want == verdict.Fail) {
+		if s.Verdict != want || strings.Contains(said, "expired after") != (want == verdict.Fail) {
 			t.Errorf("with %d days left: %s, and %s", days, s.Verdict, said)
 		}
 	}

@@ -53,7 +53,7 @@ func TestAnInvariantBehindAKnownFindingMustBeAcceptedByItself(t *testing.T) {
 
 	s, _ = a.hunt(t, untilFirstPass, accepting(knownOf(t, dir)...))
 	wantResult(t, s, verdict.Pass)
-	wantNotHeld(t, s, "not judged after kill at db")
+	wantNotHeld(t, s, "not checked after kill at db")
 }
 
 func TestAKnownFailureInACopyThatIsCutShortDecidesNoEntry(t *testing.T) {

@@ -46,8 +46,8 @@ func TestAFailureWithTheSameProbableCauseIsListedBelowAFindingAndStaysACheck(t *
 		t.Fatal(err)
 	}
 	for _, s := range []summary.Summary{s, merged} {
-		wantResult(t, s, verdict.Fail, "db does not work again after kill at db")
-		if strings.Count(printed(s), "api does not work again") != 1 {
+		wantResult(t, s, verdict.Fail, "db does not recover after kill at db")
+		if strings.Count(printed(s), "api does not recover") != 1 {
 			t.Error(printed(s))
 		}
 	}
@@ -55,7 +55,7 @@ func TestAFailureWithTheSameProbableCauseIsListedBelowAFindingAndStaysACheck(t *
 	s, _ = withComplainingDB().hunt(t, untilFirstPass, accepting(knownOf(t, dir)...))
 	wantResult(t, s, verdict.Pass)
 	s, _ = withComplainingDB().hunt(t, untilFirstPass, accepting(known.Finding{Check: dbWorks, Entries: []string{"*"}}))
-	wantResult(t, s, verdict.Fail, "api does not work again after kill at db")
+	wantResult(t, s, verdict.Fail, "api does not recover after kill at db")
 }
 
 func TestAClientThatAlsoFailsByItselfKeepsItsFinding(t *testing.T) {
@@ -90,7 +90,7 @@ func TestEachResultOfAHuntHasTheHintOfItsFinding(t *testing.T) {
 func TestAKnownFindingUnderOtherEntriesIsNotCalledUnjudged(t *testing.T) {
 	elsewhere := known.Finding{Check: workerWorks, Entries: []string{"long-kill at db"}}
 	s, _ := newApp().failing(after(killOfDB), workerWorks).hunt(t, untilFirstPass, accepting(elsewhere))
-	if !strings.Contains(printed(s), "known only under other entries") {
+	if !strings.Contains(printed(s), "does not list the entries") {
 		t.Error(printed(s))
 	}
 }

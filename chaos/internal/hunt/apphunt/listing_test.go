@@ -27,7 +27,7 @@ import (
 
 const (
 	violated   = `the invariant "jobs are done" is violated`
-	deadWorker = "worker does not work again"
+	deadWorker = "worker does not recover"
 )
 
 func TestOneCopyGoesThroughTheWholeFirstPass(t *testing.T) {
@@ -48,7 +48,7 @@ func TestSeveralCopiesTryEachEntryOnceAndEndWithTheList(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
-	if want := fmt.Sprintf("no new finding; %d of %[1]d entries passed in ", len(s.Table.Cells)); !strings.HasPrefix(s.Reason, want) {
+	if want := fmt.Sprintf("no new findings; %d of %[1]d entries passed in ", len(s.Table.Cells)); !strings.HasPrefix(s.Reason, want) {
 		t.Errorf("the last line is %q", s.Reason)
 	}
 }
@@ -68,7 +68,7 @@ func TestAHuntThatIsTooShortSaysSoAtOnceAndNamesATimeThatSuffices(t *testing.T) 
 
 	wantResult(t, s, verdict.Unknown)
 	needed, err := time.ParseDuration(strings.TrimPrefix(s.Table.Needs, "about --for "))
-	if err != nil || !a.hasSaid("too short for the first pass") {
+	if err != nil || !a.hasSaid("not enough time for the first pass") {
 		t.Fatalf("%s; the hunt said %q", s.Reason, a.said)
 	}
 	s, _ = a.hunt(t, lasting(needed))
@@ -100,7 +100,7 @@ func TestAFailureThatShowsLateIsBlamedOnItsOwnEntry(t *testing.T) {
 		return i >= 0 && c.now() > c.Faults[i].HealedAt+50*time.Second
 	}
 	s, _ := newApp().failing(longAfterKill, apiWorks).hunt(t, untilFirstPass)
-	wantResult(t, s, verdict.Fail, "api does not work again after kill at api")
+	wantResult(t, s, verdict.Fail, "api does not recover after kill at api")
 }
 
 func TestAFailureThatNeedsEarlierEntriesIsNotLost(t *testing.T) {
@@ -136,7 +136,7 @@ func TestASlowRecoveryThatNeverComesAgainIsUnknownUntilItIsAccepted(t *testing.T
 func TestASlowRecoveryOnAnOverloadedMachineThatNeverComesAgainIsOnlyASuspicion(t *testing.T) {
 	busy := func(h *hunt.Hunt, _ *swarm.Subject) { h.Overloaded = func() bool { return true } }
 	s, _ := newApp().failing(onlyOnce(after(killOfDB)), workerWorks).hunt(t, untilFirstPass, busy)
-	if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "1 suspicion") {
+	if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "1 inconclusive observation") {
 		t.Errorf("%s %s", s.Verdict, s.Reason)
 	}
 }
@@ -187,12 +187,12 @@ func TestTheTitleHasTheMostOrdinaryFaultEvenIfAStepFailsFirst(t *testing.T) {
 
 func TestTwoServicesThatFailIndependentlyAreTwoFindings(t *testing.T) {
 	s, _ := newApp().failing(after(killOfDB), workerWorks, apiWorks).hunt(t, untilFirstPass)
-	wantResult(t, s, verdict.Fail, deadWorker+" after kill at db", "api does not work again after kill at db")
+	wantResult(t, s, verdict.Fail, deadWorker+" after kill at db", "api does not recover after kill at db")
 }
 
 func TestAClientOfABrokenServerIsNoFinding(t *testing.T) {
 	s, _ := newApp().failing(after(killOfDB), apiWorks, "db works again").hunt(t, untilFirstPass)
-	wantResult(t, s, verdict.Fail, "db does not work again after kill at db")
+	wantResult(t, s, verdict.Fail, "db does not recover after kill at db")
 }
 
 func isOld(c *fakeCopy) bool { return c.now() > time.Minute }
@@ -316,7 +316,7 @@ func TestAServiceThatOnlyLaterCopiesSeeAtWorkCountsAsObserved(t *testing.T) {
 	a.later = func(r *application.Record) { r.Containers = newApp().Containers }
 	s, _ := a.hunt(t, untilFirstPass)
 
-	if strings.Contains(s.Table.Data, "not observed") || statusesOf(s)["kill at worker"] != ledger.Passed {
+	if strings.Contains(s.Table.Data, "no activity") || statusesOf(s)["kill at worker"] != ledger.Passed {
 		t.Errorf("%s, with %v", s.Table.Data, statusesOf(s))
 	}
 }

@@ -61,7 +61,7 @@ func TestHuntsThatDoNotBelongTogetherAreNotMerged(t *testing.T) {
 	other.Containers = other.Containers[:2]
 
 	for want, second := range map[string]string{
-		"another project": other.shards(t, 2)[1], "is one of 2": newApp().shards(t, 3)[1], "each shard once": first,
+		"a different project": other.shards(t, 2)[1], "is one of 2": newApp().shards(t, 3)[1], "each shard once": first,
 	} {
 		s, err := summary.Merge([]string{first, second}, t.TempDir())
 		if s.Verdict != "" || !strings.Contains(fmt.Sprint(err), want) {

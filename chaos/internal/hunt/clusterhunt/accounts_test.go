@@ -49,7 +49,7 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 			r.Obstacle = verdict.LostNode
 			r.Reason = "virtual time cannot run n1"
 		},
-		"n1 did not answer": func(r *verdict.Result) {
+		"n1 did not respond": func(r *verdict.Result) {
 			r.Verdict = verdict.Environment
 			r.Faults = nil
 			r.Speed = &control.Speed{}

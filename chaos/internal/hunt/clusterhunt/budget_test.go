@@ -57,7 +57,7 @@ func TestAHuntExceedsItsCPUTimeByAtMostATenth(t *testing.T) {
 func TestAnExpensiveRunIsEndedAndNamedAndTheListGoesOn(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, burning(2, 2, false))
 	cells := s.Scenarios.Cells
-	named := strings.HasPrefix(cells[0].Evidence, "too expensive, and ended after 25s")
+	named := strings.HasPrefix(cells[0].Evidence, "too expensive and was stopped after 25s")
 	if !named || len(huntlist.WithStatus(cells, ledger.Passed)) != len(cells)-1 {
 		t.Errorf("seed 1:\n%s", s.Page())
 	}
@@ -78,7 +78,7 @@ func TestOnlyTheFirstOutlierAfterManyCheapRunsGetsMoreTime(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, burning(20, 21, false), longer)
 
 	page := s.Page()
-	if !strings.Contains(page, "ended after 6m") || !strings.Contains(page, "ended after 2m") {
+	if !strings.Contains(page, "stopped after 6m") || !strings.Contains(page, "stopped after 2m") {
 		t.Errorf("seed 1:\n%s", page)
 	}
 }

@@ -70,9 +70,9 @@ func TestTheSummaryListsTheCodeThatNoRunHasReachedWithRecoveryFirst(t *testing.T
 		t.Fatal(err)
 	}
 	page := read(t, dir, summary.PageFile)
-	for _, want := range []string{"2 of 4 functions, 3 of 9 blocks, and 1 of 3 handlers", `| log.repair | example.com/db/db.go:4 | all of it |
-| write | example.com/db/db.go:5 | the handling of errors at line 7 |
-| serve | example.com/db/db.go:11 | the handling of errors at line 12 |
+	for _, want := range []string{"2 of 4 functions, 3 of 9 blocks, and 1 of 3 error handlers", `| log.repair | example.com/db/db.go:4 | all of it |
+| write | example.com/db/db.go:5 | error handling at line 7 |
+| serve | example.com/db/db.go:11 | error handling at line 12 |
 | unused | example.com/db/db.go:3 | all of it |
 `} {
 		if !strings.Contains(page, want) {

@@ -122,14 +122,14 @@ func TestADoubtKeepsAHuntFromPassingUntilItsLineIsPasted(t *testing.T) {
 	broken := verdict.Check{Name: "no panic in any log", Verdict: verdict.Environment, Excused: true, Reason: "n1 panicked"}
 
 	for want, changes := range map[string][]change{
-		"did not appear again in 3 repetitions":    {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Fail})},
-		"n3 gave no status":                        {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Unknown, Reason: "n3 gave no status"})},
-		"n1 panicked":                              {fiveRuns, ending(broken)},
-		"n1 is not ready":                          {fiveRuns, neverReady},
-		"the function txn has not succeeded":       {fiveRuns, answering(fault.Crash, calls.Function("txn"), calls.Count{Failed: 1, Owed: 1})},
-		"the function cas has not succeeded in it": {fiveRuns, answering(fault.Crash, calls.Function("cas"), calls.Count{OK: 1}), inSecondRun(losingCAS)},
-		"the command compact has not succeeded":    {demandingList, withCompact, answering(fault.Command, calls.Command("compact"), refused)},
-		"no run of the scenario full-restart":      {withList, neverJudged, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.DemandsList = true }},
+		"did not reproduce in 3 reruns":       {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Fail})},
+		"n3 gave no status":                   {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Unknown, Reason: "n3 gave no status"})},
+		"n1 panicked":                         {fiveRuns, ending(broken)},
+		"n1 is not ready":                     {fiveRuns, neverReady},
+		"the function txn never succeeded":    {fiveRuns, answering(fault.Crash, calls.Function("txn"), calls.Count{Failed: 1, Owed: 1})},
+		"the function cas never succeeded;":   {fiveRuns, answering(fault.Crash, calls.Function("cas"), calls.Count{OK: 1}), inSecondRun(losingCAS)},
+		"the command compact never succeeded": {demandingList, withCompact, answering(fault.Command, calls.Command("compact"), refused)},
+		"no run of the scenario full-restart": {withList, neverJudged, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.DemandsList = true }},
 	} {
 		t.Run(want, func(t *testing.T) {
 			red, dir, err := hunted(t, healthy, changes...)
@@ -154,7 +154,7 @@ func TestOneHuntPrintsTheLinesOfAllItsDoubts(t *testing.T) {
 	}
 	red, _, _ := hunted(t, healthy, changes...)
 	green, _, _ := hunted(t, healthy, append(changes, pasting(t, red))...)
-	if !strings.Contains(red.Reason, "2 more doubts") || green.Verdict != verdict.Pass {
+	if !strings.Contains(red.Reason, "2 more unconfirmed failures") || green.Verdict != verdict.Pass {
 		t.Errorf("first %s: %s\nthen %s: %s", red.Verdict, red.Reason, green.Verdict, green.Reason)
 	}
 }

@@ -58,7 +58,7 @@ func TestTheFirstRunBeginsNoSecondVariantAfterShrinkingHasReplacedItsFault(t *te
 	})
 
 	text := strings.Join(said, "\n")
-	untilShrunk, _, wasShrunk := strings.Cut(text, "violation 1 appeared again")
+	untilShrunk, _, wasShrunk := strings.Cut(text, "violation 1 reproduced")
 	if !wasShrunk || strings.Contains(untilShrunk, "a variant of") {
 		t.Errorf("seed 1: the hunt said:\n%s", text)
 	}

@@ -115,7 +115,7 @@ func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
 	_, dir, _ := hunted(t, healthy, withList, withRounds(1))
 
 	_, notTried, _ := strings.Cut(read(t, dir, "summary.md"), "## What was not covered")
-	for _, want := range []string{"in no judged run of this hunt: SIGTERM with open writes", "shrunk to one voter", "No hunt draws"} {
+	for _, want := range []string{"Not part of any run with a verdict: SIGTERM with open writes", "shrunk to one voter", "Never generated"} {
 		if !strings.Contains(notTried, want) {
 			t.Errorf("seed 1: the section lacks %q:%s", want, notTried)
 		}

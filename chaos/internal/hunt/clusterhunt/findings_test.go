@@ -103,7 +103,7 @@ func TestTheRepetitionsOfALongWaitDecideBetweenFailAndUnknown(t *testing.T) {
 		{Name: "run", Verdict: verdict.Environment}:      verdict.Unknown,
 		{Name: "availability", Verdict: verdict.Unknown}: verdict.Unknown,
 	} {
-		if s, _, err := hunted(t, stallsFirst(again)); s.Verdict != want || !strings.Contains(lastLines(s), "1 run failed") {
+		if s, _, err := hunted(t, stallsFirst(again)); s.Verdict != want || !strings.Contains(lastLines(s), "1 run had an unconfirmed stall") {
 			t.Errorf("repetitions with %+v: %v: %s: %s; want %s, and a word about the first run", again, err, s.Verdict, s.Reason, want)
 		}
 	}
@@ -133,7 +133,7 @@ func TestTheLastLineCountsTheLongWaitsThatTheSystemIsAllowed(t *testing.T) {
 	s, _, _ := hunted(t, once("availability"), func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
 		s.NotPromised = scope.Exceptions{swarm.Availability}
 	})
-	if want := "1 run failed with a long wait, excused because availability is not promised"; !slices.Contains(s.Caveats(), want) {
+	if want := "1 run stalled (expected: availability is not guaranteed)"; !slices.Contains(s.Caveats(), want) {
 		t.Errorf("the limits are %q, want %q among them", s.Caveats(), want)
 	}
 }
@@ -193,7 +193,7 @@ func TestAFaultAfterWhichEachRunExcusesAWrongAnswerPreventsAPass(t *testing.T) {
 
 func TestARunThatExcusesItsFinalReadsIsTriedAgainAlone(t *testing.T) {
 	unread := verdict.Check{Name: "final reads", Verdict: verdict.Unknown, Excused: true}
-	for times, want := range map[int]string{1: "UNKNOWN a run failed with", 2: "UNKNOWN a run failed again alone"} {
+	for times, want := range map[int]string{1: "UNKNOWN a run failed with", 2: "UNKNOWN a run failed again in isolation"} {
 		s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
 			if len(run.Events) > 0 && times > 0 {
 				c, times = unread, times-1

@@ -201,7 +201,7 @@ func TestTheSummarySaysWhenShrinkingHasRunOutOfTime(t *testing.T) {
 		_, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 			h.Deadline, h.UntilFail, h.Parallel, subject.Only = time.Now().Add(limit), true, 1, []string{"pause"}
 		})
-		if page := read(t, dir, summary.PageFile); strings.Contains(page, "time for shrinking ran out") != want {
+		if page := read(t, dir, summary.PageFile); strings.Contains(page, "Shrinking ran out of time") != want {
 			t.Errorf("in a hunt of %v:\n%s", limit, page)
 		}
 	}
@@ -289,7 +289,7 @@ func TestAWrongAnswerIsAFindingEvenIfItNeverRepeats(t *testing.T) {
 
 func TestALongWaitOnABusyMachineThatNeverRepeatsIsListedButIsNoFinding(t *testing.T) {
 	busy := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
-	if s, _, _ := hunted(t, once("availability"), busy); s.Verdict != verdict.Pass || !strings.Contains(s.Page(), "Unconfirmed violation 1") {
+	if s, _, _ := hunted(t, once("availability"), busy); s.Verdict != verdict.Pass || !strings.Contains(s.Page(), "Unconfirmed failure 1") {
 		t.Error(s.Page())
 	}
 }
@@ -301,7 +301,7 @@ func TestALongWaitThatRepeatsIsAFindingUnlessAvailabilityIsNotPromised(t *testin
 	not, _, _ := hunted(t, slowSystem, func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
 		s.NotPromised = scope.Exceptions{swarm.Availability}
 	})
-	if promised.Verdict != verdict.Fail || not.Verdict != verdict.Pass || !strings.Contains(not.Page(), "does not promise: availability") {
+	if promised.Verdict != verdict.Fail || not.Verdict != verdict.Pass || !strings.Contains(not.Page(), "(not-promised): availability") {
 		t.Errorf("%s\n%s", promised.Page(), not.Page())
 	}
 }

@@ -27,11 +27,11 @@ func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
 		then  error // nil: the next try lasts until the end of the hunt
 		want  string
 	}{
-		{[]verdict.Result{passing, failing("linearizable")}, nil, "also appeared in real time (backend process), in try 2."},
-		{[]verdict.Result{passing, passing, passing, failing("linearizable")}, nil, "did not appear in 3 tries in real time"},
-		{[]verdict.Result{failing("converged")}, nil, "differs each time; a try had the verdict FAIL: it broke."},
-		{nil, errors.New("no Docker"), "could not be tried in real time: no Docker."},
-		{nil, nil, "was not tried in real time, because the hunt ended"},
+		{[]verdict.Result{passing, failing("linearizable")}, nil, "also reproduced in real time (process backend), on attempt 2."},
+		{[]verdict.Result{passing, passing, passing, failing("linearizable")}, nil, "did not reproduce in 3 attempts in real time"},
+		{[]verdict.Result{failing("converged")}, nil, "varies from run to run; one attempt ended in FAIL: it broke."},
+		{nil, errors.New("no Docker"), "could not be rerun in real time: no Docker."},
+		{nil, nil, "was not rerun in real time, because the hunt ended"},
 	} {
 		s, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			h.Parallel, h.UntilFail = 1, true
@@ -71,7 +71,7 @@ func TestAChainThatDeliversSingleMessagesIsNotTriedWithOrdinaryBuilds(t *testing
 		}
 	})
 
-	const want = "could not be tried in real time: its schedule delivers single messages"
+	const want = "could not be rerun in real time: its schedule delivers individual messages"
 	if tries > 0 || !strings.Contains(s.Page(), want) {
 		t.Errorf("after %d tries, want none and %q, got:\n%s", tries, want, s.Page())
 	}

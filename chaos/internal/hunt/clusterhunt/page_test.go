@@ -28,7 +28,7 @@ func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
 	if err == nil {
 		s, err = summary.Join(summary.Summary{}, [][]byte{packed}, t.TempDir(), nil)
 	}
-	if page := s.Page(); err != nil || s.Verdict != verdict.Unknown || strings.Contains(page, "not verified") || !strings.Contains(page, "aimed fault: delay") {
+	if page := s.Page(); err != nil || s.Verdict != verdict.Unknown || strings.Contains(page, "Not verified") || !strings.Contains(page, "targeted fault: delay") {
 		t.Errorf("%v\n%s", err, page)
 	}
 }

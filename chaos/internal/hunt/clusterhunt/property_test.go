@@ -175,8 +175,8 @@ func (w *world) lost(s summary.Summary, files string) error {
 				problem = "a file of the summary lacks it"
 			case !wait && s.ExitCode() != verdict.ExitFail:
 				problem = "the exit code is not 1"
-			case s.Verdict == verdict.Pass && !strings.Contains(lastLines(s), "excused"):
-				problem = "the last line does not say that it was excused"
+			case s.Verdict == verdict.Pass && !strings.Contains(lastLines(s), "expected"):
+				problem = "the last line does not say that it was expected"
 			case s.Verdict == verdict.Pass && !slices.ContainsFunc(w.runs[i+1:], again):
 				problem = "it was not tried again alone"
 			}

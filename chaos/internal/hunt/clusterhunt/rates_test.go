@@ -47,7 +47,7 @@ func TestAFindingIsPrintedAtOnceAndTriedWithOrdinaryBuildsAfterTheList(t *testin
 	})
 
 	rest := said.String()
-	for _, want := range []string{"try fix", "is now repeated and shrunk", "lossy-restarts", "in real time"} {
+	for _, want := range []string{"try fix", "reproducing and shrinking", "lossy-restarts", "in real time"} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)
 		if !found {

@@ -67,9 +67,9 @@ func TestWhatTheSweepHasLeftOutIsNamedAsNotTried(t *testing.T) {
 		backend change
 		want    string
 	}{
-		{1, inRealTime, "Faults at disk calls: they need virtual time"},
-		{1, withOneDiskCall, "in no judged run of this hunt: faults at disk calls"},
-		{scenariosBeforeRounds + 10, withOneDiskCall, "Faults at disk calls that are left: "},
+		{1, inRealTime, "Faults at disk calls: these need virtual time"},
+		{1, withOneDiskCall, "Not part of any run with a verdict: faults at disk calls"},
+		{scenariosBeforeRounds + 10, withOneDiskCall, "Remaining faults at disk calls: "},
 	} {
 		s, _, _ := hunted(t, healthy, withList, withRounds(c.runs), c.backend)
 		_, notTried, _ := strings.Cut(s.Page(), "## What was not covered")

@@ -36,13 +36,13 @@ func TestAWrongFileGetsOneErrorWithItsLine(t *testing.T) {
 		{"until", "untill", `line 3: unknown field "untill"`},
 		{"2027-03-31", "31.3.2027", "line 3: until is"},
 		{"until: 2027-03-31", "requests: all", "line 3: requests is"},
-		{"until: 2027-03-31", "check: other", "line 3: the field check is there twice"},
+		{"until: 2027-03-31", "check: other", "line 3: duplicate field check"},
 		{"mailer works again", "", "line 2: the finding names no check"},
 		{"- reset at mailer → db", "", "line 2: the finding \"mailer works again\" lists no entries"},
-		{"→ db", "→ db: COMMIT", "line 5: an entry must be one text"},
+		{"→ db", "→ db: COMMIT", "line 5: an entry must be a string"},
 		{"reset at", "* at", "line 5: "},
 		{"reset at mailer → db", "*db", "line 5: "},
-		{"reset at", "reset", "line 5: \"reset mailer → db\" is no entry"},
+		{"reset at", "reset", "line 5: \"reset mailer → db\" is not an entry"},
 		{"findings", "services", "line 1: unknown field"},
 	} {
 		_, err := parse([]byte(strings.Replace(sample, c.right, c.wrong, 1)))

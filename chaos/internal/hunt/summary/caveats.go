@@ -86,9 +86,9 @@ func (s *Summary) excused() (parts []string) {
 		rest string
 	}{
 		{open, "had an unconfirmed stall"},
-		{dismissed, "stalled on an overloaded machine, but not when rerun in isolation"},
-		{s.Runs[Slow], "stalled, which is expected because availability is not guaranteed"},
-		{s.Excused, "failed a check, which was tolerated because the system may not be to blame"},
+		{dismissed, "stalled (expected: the machine was overloaded, and the stall did not reproduce in isolation)"},
+		{s.Runs[Slow], "stalled (expected: availability is not guaranteed)"},
+		{s.Excused, "failed a check (expected: the system may not be to blame)"},
 	} {
 		if group.runs > 0 {
 			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)

@@ -49,7 +49,7 @@ func TestTheEndOfAPassedHuntFitsOneScreenAndCutsNothingOff(t *testing.T) {
 	}
 
 	end := endOf(s)
-	if strings.Count(end, "\n") > screenLines || strings.Contains(end, "…") || !strings.Contains(end, "summary.md has 7 further reasons") {
+	if strings.Count(end, "\n") > screenLines || strings.Contains(end, "…") || !strings.Contains(end, "summary.md has 7 more reasons") {
 		t.Errorf("want at most %d whole lines, which count what they leave out:\n%s", screenLines, end)
 	}
 }

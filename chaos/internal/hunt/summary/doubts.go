@@ -112,7 +112,7 @@ func (s *Summary) callDoubts() (doubts []doubt) {
 }
 
 func doubtOf(u Undecided) doubt {
-	d := doubt{text: "a run had no verdict: " + u.Reason}
+	d := doubt{text: "a run was inconclusive: " + u.Reason}
 	switch u.Check {
 	case string(verdict.WrongDescription): // the reason says what to correct
 	case PosixDisk:

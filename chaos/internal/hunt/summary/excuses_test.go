@@ -16,7 +16,7 @@ func TestAHuntCountsEachRunOnceForEachExcuseWithoutAWarning(t *testing.T) {
 
 	console := document.Console(s.whatWasNotCovered()...)
 	const want = "in 2 runs, because no node could lead; first in kill-all: no leader for 22s"
-	if !strings.Contains(console, "\nexcused 1 kind of ") || !strings.Contains(s.Page(), want) {
+	if !strings.Contains(console, "\nnote    expected: 1 kind of ") || !strings.Contains(s.Page(), want) {
 		t.Errorf("got %q, and the page %q", console, s.Page())
 	}
 }

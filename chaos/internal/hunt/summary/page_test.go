@@ -102,8 +102,8 @@ func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
 
 func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 	for proven, want := range map[string]string{
-		"crash":                 "this PASS is weak: only 1 of 3 possible types of faults were verified; not verified in any run: partition, pause",
-		"crash pause":           "2 of 3 possible types of faults were verified; not verified in any run: partition",
+		"crash":                 "this PASS is weak: only 1 of 3 possible fault types were verified; not verified in any run: partition, pause",
+		"crash pause":           "2 of 3 possible fault types were verified; not verified in any run: partition",
 		"crash partition pause": "",
 	} {
 		s := Summary{Runs: map[string]int{"PASS": 4}, Faults: map[string]Injections{"crash": {}, "partition": {Unproven: 1}, "pause": {}}}

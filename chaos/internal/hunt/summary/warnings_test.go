@@ -21,7 +21,7 @@ func TestAWarningThatDoesNotFitIsCounted(t *testing.T) {
 	for n := range warningsMax + 1 {
 		s.Warn(Warning{Text: strings.Repeat("x", n)})
 	}
-	if !strings.Contains(strings.Join(s.Caveats(), "\n"), "1 further warning") {
+	if !strings.Contains(strings.Join(s.Caveats(), "\n"), "1 more warning") {
 		t.Error(s.Caveats())
 	}
 }

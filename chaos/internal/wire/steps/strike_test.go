@@ -38,7 +38,7 @@ func TestAWrongStrikeIsRefusedWithItsCause(t *testing.T) {
 	for cause, params := range map[string]map[string]string{
 		"together":           {"message": "COMMIT"},
 		"without a request":  {"fault": string(Twice), "nth": "0"},
-		"wrong escape":       {"sender": "api", "receiver": "db", "message": "100%"},
+		"invalid escape":     {"sender": "api", "receiver": "db", "message": "100%"},
 		"would hit the load": {"sender": Load, "receiver": "api", "message": "pay", "fault": string(KillSender)},
 	} {
 		if _, err := ParseStrike(params); err == nil || !strings.Contains(err.Error(), cause) {
