@@ -56,14 +56,14 @@ func TestTheFolderOfAHuntMeansTheSameAsTheFlagSystem(t *testing.T) {
 func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
 	enterFiles(t, map[string]string{"compose.yaml": twoServices, "a:b/compose.yaml": twoServices, "empty/notes.txt": ""})
 	for args, want := range map[string]string{
-		"shop":              `there is no folder "shop"`,
+		"shop":              `no such directory "shop"`,
 		"etcd":              "use --system etcd",
 		"compose.yaml":      "use -f compose.yaml",
-		"a:b":               "has a colon or a comma",
+		"a:b":               "contains a colon or a comma",
 		"empty":             "the directory ./empty has no compose file",
-		". empty":           "hunt takes one folder, but got 2",
-		". --system raftd":  `the folder "." and --system both say what to test`,
-		". -f compose.yaml": `the folder "." and --compose both say what to test`,
+		". empty":           "hunt takes one directory, but got 2",
+		". --system raftd":  `the directory "." and --system both select the system to test`,
+		". -f compose.yaml": `the directory "." and --compose both select the system to test`,
 	} {
 		got := typed("hunt --dry-run " + args)
 		if got.code != verdict.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
@@ -128,7 +128,7 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 }
 
 func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
-	const line = "# This run tests raftd, the store of the lab. For the compose project here, use: raftlab run .\n"
+	const line = "# This run tests raftd, the lab's own store. For the compose project here, use: raftlab run .\n"
 	enterFiles(t, map[string]string{"compose.yaml": twoServices})
 	for flags, warns := range map[string]bool{
 		"--backend process": true, "--backend process --system raftd": false, "--system .": false, "-f compose.yaml": false,
@@ -229,7 +229,7 @@ func TestAHuntSaysWhatTheFlagNotPromisedDropsFromTheField(t *testing.T) {
 	testenv.Long(t)
 	for list, want := range map[string]bool{"durability": true, "durability,damaged-files": false} {
 		got := outputOf(t, "hunt", "../../../harness/examples/raft", "--not-promised", list, "--dry-run", "--count", "1")
-		if strings.Contains(got, "which also has damaged-files") != want {
+		if strings.Contains(got, "which also lists damaged-files") != want {
 			t.Errorf("--not-promised %s: want a warning: %v; got\n%s", list, want, got)
 		}
 	}

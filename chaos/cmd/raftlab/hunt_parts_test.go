@@ -32,7 +32,7 @@ func huntInPods(t *testing.T, job, pods string, findings []*summary.Finding, fla
 
 func TestAHuntSaysThatTheRunsOfALostPodAreNotCounted(t *testing.T) {
 	code, said := huntInPods(t, "echo 'Complete: done'", `printf '0 pod a\n1 pod b\n1 pod c\n0 %s\n1 %s\n' $(cat part) $(cat part)`, nil)
-	if code != verdict.ExitPass || !strings.Contains(said, "no finding in 6 runs") || !strings.Contains(said, "not counted: the runs and any findings of 1 lost pod") {
+	if code != verdict.ExitPass || !strings.Contains(said, "no findings in 6 runs") || !strings.Contains(said, "not counted: the runs and any findings of 1 lost pod") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }

@@ -18,21 +18,21 @@ import (
 
 func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 	for args, want := range map[string]string{
-		"default":                     `there is no folder "default"`,
+		"default":                     `no such directory "default"`,
 		"--for 1s":                    "--for 1s must be from 10s",
 		"--count 0":                   "--count 0 must be from 1",
 		"--parallel 0":                "--parallel 0 must be from 1",
-		"--shard 5/4":                 "use a form such as 2/4",
+		"--shard 5/4":                 "expected N/M, such as 2/4",
 		"--until first-pass":          "for a cluster, use --until list",
 		"--known known.yml":           "--known: open known.yml",
-		"--shard 1/4 --kubernetes x":  "not possible with --kubernetes",
+		"--shard 1/4 --kubernetes x":  "cannot be used with --kubernetes",
 		"--outside db":                "only apply to an application",
-		"--not-promised long-cut":     "raftlab: --not-promised: long-cut is a fault of applications",
+		"--not-promised long-cut":     "raftlab: --not-promised: long-cut applies only to applications",
 		"--seed x":                    `--seed "x" is not a whole number`,
 		"--faults crsh":               `--faults: unknown fault "crsh"; use kill, `,
 		"--faults reorder":            "no fault is possible: reorder: ",
 		"--not-promised durabilty":    `--not-promised: "durabilty" is not a guarantee; did you mean durability?`,
-		"--system raftd,etcd":         "give one --system",
+		"--system raftd,etcd":         "hunt takes a single --system",
 		"--schedule mine.txt":         "unknown flag: --schedule",
 		"--faults pause --clients -1": "--clients -1 must be from 1",
 		"--promised disk-hang --not-promised bad-disks": "bad-disks is in both --promised and --not-promised",
@@ -131,7 +131,7 @@ func dryHuntOfApplication(t *testing.T, files map[string]string, args ...string)
 
 func TestThePlanOfAnApplicationNamesItsServicesLoadInvariantsAndMinutes(t *testing.T) {
 	head := dryHuntOfApplication(t, map[string]string{}, "--parallel", "1")
-	for _, want := range []string{"services: api, db", "load: api: ./buy.sh", "invariants: charged once", "the first pass has 2 of them, and needs about"} {
+	for _, want := range []string{"services: api, db", "load: api: ./buy.sh", "invariants: charged once", "the first pass has 2 of them and needs about"} {
 		if !strings.Contains(head, want) {
 			t.Errorf("want %q in\n%s", want, head)
 		}
@@ -174,7 +174,7 @@ func TestAHuntInPodsAddsUpItsPartsAndRepeatsALostOne(t *testing.T) {
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, append(flags, "--kubernetes", "image", "--parallel", "2", "--out", dir)...)
 	page, err := os.ReadFile(filepath.Join(dir, "latest-hunt", "summary.md"))
-	if err != nil || ran.code != verdict.ExitPass || !strings.Contains(string(page), "no finding in 4 runs") || strings.Count(ran.stdout, "started job") != 2 {
+	if err != nil || ran.code != verdict.ExitPass || !strings.Contains(string(page), "no findings in 4 runs") || strings.Count(ran.stdout, "started job") != 2 {
 		t.Errorf("%v: exit code %d, want two Jobs, and twice the two runs of a part:\n%s%s\n%s", err, ran.code, ran.stdout, ran.stderr, part.stderr)
 	}
 }

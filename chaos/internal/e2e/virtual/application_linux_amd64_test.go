@@ -48,7 +48,7 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 	dir := e2e.ExampleProject(t, "dead-connection", false)
 	out := filepath.Join(dir, "runs")
 	got := e2e.Invoke(t, append([]string{"hunt", dir, "--count", "1", "--parallel", "1", "--converge-within", "5s", "--out", out}, inVirtualTime...)...)
-	if got.Code != verdict.ExitFail || !strings.Contains(got.Stdout, "worker does not work again") {
+	if got.Code != verdict.ExitFail || !strings.Contains(got.Stdout, "worker does not recover") {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 

@@ -42,7 +42,7 @@ func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
 		}
 	}
 
-	expect("dead-connection", hunt, verdict.ExitFail, "worker does not work again after kill at store")
+	expect("dead-connection", hunt, verdict.ExitFail, "worker does not recover after kill at store")
 	for _, name := range []string{"known.yml", "findings"} {
 		if err := os.Rename(filepath.Join(out, "latest-hunt", name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
@@ -50,7 +50,7 @@ func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
 	}
 	appendToSection(t, dir, "known: known.yml")
 
-	expect("dead-connection", hunt, verdict.ExitPass, "no new finding, 2 known")
+	expect("dead-connection", hunt, verdict.ExitPass, "no new findings, 2 known")
 	expect("dead-connection", regression, verdict.ExitFail, "worker-works-again")
 	expect("dead-connection,ships-twice", hunt, verdict.ExitFail, "1 new finding, 2 known")
 	expect("", hunt, verdict.ExitPass, `"worker works again" no longer occurs`)

@@ -22,7 +22,7 @@ func TestASecondWorkerShipsTwiceUnlessTheStoreDecides(t *testing.T) {
 		says              string
 	}{
 		"correct":       {"", "yes", inVirtualTime, verdict.ExitPass, "2 invariants held"},
-		"not promised":  {"ships-twice", "no", inVirtualTime, verdict.ExitPass, `does not bear a second copy: the invariant "shipped once"`},
+		"not promised":  {"ships-twice", "no", inVirtualTime, verdict.ExitPass, `does not tolerate a second copy: the invariant "shipped once"`},
 		"in containers": {"ships-twice", "yes", nil, verdict.ExitFail, "broken shipped once"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,7 @@ func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
 		says   string
 	}{
 		"all works":           {func(*Record) {}, Pass, "2 services recovered from 1 fault; no data was checked"},
-		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not work again: after fault #1 (kill db), api is unhealthy"},
+		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not recover: after fault #1 (kill db), api is unhealthy"},
 		"the lab cannot look": {trouble(application.Unseen), Unknown, "api is not seen"},
 		"no look at the end": {func(r *Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
 			"before the final check"},
@@ -72,7 +72,7 @@ func TestAServiceBesideAClusterThatIsNoLongerHealthyFailsTheRun(t *testing.T) {
 	beside.Recoveries[1].Troubles = []application.Trouble{{Service: "api", Container: "api", Symptom: application.Unhealthy,
 		Detail: "is sick"}}
 	got := Judge(t.Context(), Record{Beside: beside})
-	if got.Verdict != Fail || !strings.HasPrefix(got.Reason, "api does not work again: api is sick") {
+	if got.Verdict != Fail || !strings.HasPrefix(got.Reason, "api does not recover: api is sick") {
 		t.Errorf("the verdict is %s (%s)", got.Verdict, got.Reason)
 	}
 }
@@ -116,8 +116,8 @@ func TestOnlyABurstWithAClearTrendShowsThatTheApplicationCatchesUp(t *testing.T)
 
 func TestASlowRecoveryIsToldFromNone(t *testing.T) {
 	for want, late := range map[string]application.Lateness{
-		"api works again too late: after fault #1 (kill db), api fails; back after 56 s; the limit is 30 s":         {BackAfter: 56 * time.Second},
-		"api does not work again: after fault #1 (kill db), api fails; still broken after 180 s; the limit is 30 s": {BrokenAfter: 3 * time.Minute},
+		"api recovers too slowly: after fault #1 (kill db), api fails; back after 56 s; the limit is 30 s":       {BackAfter: 56 * time.Second},
+		"api does not recover: after fault #1 (kill db), api fails; still broken after 180 s; the limit is 30 s": {BrokenAfter: 3 * time.Minute},
 	} {
 		r := recovered()
 		sick := application.Trouble{Service: "api", Container: "api", Symptom: application.Unhealthy, Detail: "fails", Lateness: late}
