@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
+	"raftlab/internal/testenv"
 )
 
 const struck = faultAt - healAt
@@ -94,6 +95,7 @@ func TestOnlyASignalThatNoProgramChoosesFailsAServiceThatRunsAgain(t *testing.T)
 }
 
 func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
+	testenv.Long(t)
 	const stack = "\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:7 +0x1d\n"
 	const index = "panic: runtime error: index out of range [0] with length 0" + stack
 	const assertion = "worker: queue.c:41: pop: Assertion `q->length > 0' failed.\n"

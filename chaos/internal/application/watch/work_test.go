@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/testenv"
 )
 
 // shipping returns a project whose worker takes the job of each request with a command. `work` decides when it ships.
@@ -61,6 +62,7 @@ func TestLostAndDoubledWorkFailsOnceTheControlLacksIt(t *testing.T) {
 }
 
 func TestAFailedServiceHidesOnlyTheWorkThatNeedsIt(t *testing.T) {
+	testenv.Long(t)
 	for check, work := range map[string]func(func(), time.Duration){application.WorkIsDone: dropsJobs, application.WorkIsDoneOnce: repeatsJobs} {
 		for failed, wantsCheck := range map[string]bool{"mailer": true, "worker": false, "db": false} {
 			p := shipping("RPOP jobs", work)

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/testenv"
 )
 
 const seed = 7
@@ -67,6 +68,7 @@ func TestConstraintsNameOnlyValuesThatExist(t *testing.T) {
 }
 
 func TestFewRoundsCoverEachFeasiblePair(t *testing.T) {
+	testenv.Long(t)
 	g := New(ableCluster(), anything, nil)
 	execute(g, 60, anything)
 
@@ -86,6 +88,7 @@ func TestAPairWithoutEvidenceDoesNotCount(t *testing.T) {
 }
 
 func TestTheNextHuntGoesOnWithTheRest(t *testing.T) {
+	testenv.Long(t)
 	first := New(ableCluster(), anything, nil)
 	execute(first, 30, anything)
 	done := first.Coverage().Done()
@@ -98,6 +101,7 @@ func TestTheNextHuntGoesOnWithTheRest(t *testing.T) {
 }
 
 func TestShardsWithOneSeedCoverAllPairsTogether(t *testing.T) {
+	testenv.Long(t)
 	var sum *Coverage
 	for shard := range 3 {
 		g := New(ableCluster(), func(name string) bool { return len(name)%3 == shard }, nil)
@@ -111,6 +115,7 @@ func TestShardsWithOneSeedCoverAllPairsTogether(t *testing.T) {
 }
 
 func TestNoRoundHasWhatTheClusterDoesNotAllow(t *testing.T) {
+	testenv.Long(t)
 	for _, need := range []chain.Need{chain.Messages, chain.Commands, chain.NewNodes | chain.Successors} {
 		c := ableCluster()
 		c.Allows = func(p chain.Plan) bool { return !p.Needs(need) }

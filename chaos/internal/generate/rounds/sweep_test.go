@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/testenv"
 )
 
 // model stands for a store that replaces a numbered file in each phase.
@@ -160,6 +161,7 @@ func TestShardsWithOneSeedSweepAllCallsTogether(t *testing.T) {
 }
 
 func TestNoTrialHasAWordThatTheClusterDoesNotAllow(t *testing.T) {
+	testenv.Long(t)
 	for _, words := range []chain.Item{{chain.Power}, {chain.Kill, chain.Power, chain.Fail}, {chain.Fail, chain.Hang}, {chain.Cut}, {chain.Remove}} {
 		c := ableCluster()
 		c.Allows = func(p chain.Plan) bool {

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
+	"raftlab/internal/testenv"
 )
 
 // firstExtremes returns one turn of the runs with extremes.
@@ -22,6 +23,7 @@ func firstExtremes(s *Space) (runs []Run) {
 }
 
 func TestTheFirstRunsHaveEachExtremeAndCanBeSavedAndRead(t *testing.T) {
+	testenv.Long(t)
 	for _, size := range []int{3, 5} {
 		s := stormSpace(t, Subject{Virtual: true, Clusters: [][]string{Names(size)}})
 		var drawn []string
@@ -40,6 +42,7 @@ func TestTheFirstRunsHaveEachExtremeAndCanBeSavedAndRead(t *testing.T) {
 }
 
 func TestExtremesHaveOnlyWhatIsPossiblePromisedAndSelected(t *testing.T) {
+	testenv.Long(t)
 	for _, subject := range []Subject{
 		{Virtual: true, NotPromised: scope.Exceptions{majorityRestarts, promise.RemovedNodes}},
 		{Virtual: true, NotPromised: scope.Exceptions{"durability", promise.PartialPartitions, promise.AsymmetricPartitions}},

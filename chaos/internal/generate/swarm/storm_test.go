@@ -74,6 +74,7 @@ func TestAStormHasOnlyTheSelectedTypes(t *testing.T) {
 }
 
 func TestAStormInRealTimeNeedsNoSingleMessages(t *testing.T) {
+	testenv.Long(t)
 	for _, run := range firstStorms(stormSpace(t, Subject{})) {
 		if slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return e.Fault.Plan().Needs(chain.Messages) }) {
 			t.Errorf("seed %d:\n%s", run.Seed, run)

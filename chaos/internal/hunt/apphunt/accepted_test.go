@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 var deadAfterKill = known.Finding{Check: workerWorks, Entries: []string{"kill at db"}}
@@ -30,6 +31,7 @@ func knownOf(t *testing.T, dir string) []known.Finding {
 }
 
 func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
+	testenv.Long(t)
 	a := newApp().withSteps().failing(after(killOfDB), workerWorks).failing(after(lostUpdate), invariant)
 	_, dir := a.hunt(t)
 	s, _ := a.hunt(t, accepting(knownOf(t, dir)...))

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func (a *app) shards(t *testing.T, count int) (dirs []string) {
@@ -25,6 +26,7 @@ func (a *app) shards(t *testing.T, count int) (dirs []string) {
 }
 
 func TestMergedShardsEqualOneHunt(t *testing.T) {
+	testenv.Long(t)
 	atDB := func(c *fakeCopy) bool { return strings.Contains(fmt.Sprint(c.had), " db ") }
 	a := newApp().withSteps().failing(atDB, workerWorks)
 	whole, wholeDir := a.hunt(t)

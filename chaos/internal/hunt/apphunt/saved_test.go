@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // continuing lets a hunt begin some days after the first, and read an earlier one.
@@ -24,6 +25,7 @@ func continuing(day int, earlier string, lasts time.Duration) option {
 }
 
 func TestShortHuntsInARowCoverTheListButCountOnlyTheirOwnEntries(t *testing.T) {
+	testenv.Long(t)
 	var s summary.Summary
 	dir := t.TempDir()
 	covered := map[string]bool{}

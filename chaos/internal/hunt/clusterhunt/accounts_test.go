@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 )
 
 // inThirdRun changes the result of one run among twelve in virtual time.
@@ -38,6 +39,7 @@ func inThirdRun(edit func(*verdict.Result)) change {
 }
 
 func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
+	testenv.Long(t)
 	for name, edit := range map[string]func(*verdict.Result){
 		"n1 was computing": func(r *verdict.Result) {
 			r.Interrupted = true

@@ -84,6 +84,7 @@ func TestOnlyTheFirstOutlierAfterManyCheapRunsGetsMoreTime(t *testing.T) {
 }
 
 func TestAHuntThatSpendsMostOfItsBudgetWithoutAVerdictIsUnknown(t *testing.T) {
+	testenv.Long(t)
 	cheapRuns := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		usual := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {

@@ -24,6 +24,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 )
 
 // changingRuns changes the result of each run that has ended.
@@ -113,6 +114,7 @@ func pasting(t *testing.T, s summary.Summary) change {
 }
 
 func TestADoubtKeepsAHuntFromPassingUntilItsLineIsPasted(t *testing.T) {
+	testenv.Long(t)
 	neverJudged := changingRuns(func(run schedule.Schedule, r *verdict.Result) error {
 		if scenarioOf(run) == "full-restart" {
 			r.Verdict, r.Checks = verdict.Unknown, []verdict.Check{{Name: "linearizable", Verdict: verdict.Unknown}}

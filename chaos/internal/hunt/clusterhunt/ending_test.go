@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/testenv"
 )
 
 // runsOfList hunts until the end of a short list, and returns how many runs that took. It gives up after runsMax.
@@ -65,6 +66,7 @@ func TestTheFirstRunBeginsNoSecondVariantAfterShrinkingHasReplacedItsFault(t *te
 }
 
 func TestAHuntEndsAlthoughEachRepetitionFailsInANewWay(t *testing.T) {
+	testenv.Long(t)
 	var failures atomic.Int32
 	var failingSeed atomic.Uint64
 	runs := runsOfList(t, func(run schedule.Schedule) (c verdict.Check) {

@@ -92,6 +92,7 @@ func TestAnotherFailureOnTheUsualDiskDoesNotHideThatOfTheStrictDisk(t *testing.T
 }
 
 func TestASystemThatDoesNotPromiseTheStrictDiskNeverGetsIt(t *testing.T) {
+	testenv.Long(t)
 	isStrictByDefault := func(f fault.Fault) bool { return f.Kind == fault.PowerCut && f.Params["names"] != "journal" }
 	store := func(run schedule.Schedule) (failed verdict.Check) {
 		if slices.ContainsFunc(run.Planned(), isStrictByDefault) {
@@ -123,6 +124,7 @@ func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
 }
 
 func TestAClusterThatRefusesToShrinkHasNotBeenTriedWithOneVoter(t *testing.T) {
+	testenv.Long(t)
 	const oneVoter = "faults in a cluster that has shrunk to one voter"
 
 	for _, shrinks := range []bool{true, false} {

@@ -242,6 +242,7 @@ func streaming(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 }
 
 func TestABugThatNeedsNoFaultHidesNoOtherBugOfItsCheck(t *testing.T) {
+	testenv.Long(t)
 	s, _, _ := hunted(t, healthy, streaming)
 	var found []string
 	for _, f := range s.Findings {
@@ -307,6 +308,7 @@ func TestALongWaitThatRepeatsIsAFindingUnlessAvailabilityIsNotPromised(t *testin
 }
 
 func TestUnknownRunsAreCountedAndPreventAPassOnlyIfTheyAreTheMost(t *testing.T) {
+	testenv.Long(t)
 	for every, want := range map[uint64]verdict.Verdict{5: verdict.Pass, 1: verdict.Unknown} {
 		s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
 			if len(run.Events) > 0 && run.Seed%every == 0 {
@@ -418,6 +420,7 @@ func TestTheTextOfAFindingStaysTextInThePageAndInJUnit(t *testing.T) {
 }
 
 func TestTheSumOfPartsHasTheirFindingOnceAndNoPassIfAPartIsLost(t *testing.T) {
+	testenv.Long(t)
 	pack := func(s system) []byte {
 		result, _, _ := hunted(t, s)
 		packed, err := result.Pack(2900)

@@ -49,6 +49,7 @@ func losingWrites(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 }
 
 func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
+	testenv.Long(t)
 	_, dir, _ := hunted(t, staleReads, withList)
 	s, _, _ := hunted(t, staleReads, withList, knownOf(t, dir))
 
@@ -58,6 +59,7 @@ func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
 }
 
 func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
+	testenv.Long(t)
 	_, dir, _ := hunted(t, staleReads, withList)
 	s, _, _ := hunted(t, staleReads, withList, knownOf(t, dir), losingWrites)
 
@@ -67,6 +69,7 @@ func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
 }
 
 func TestAMissedWriteNeedsItsOwnLineBesideAKnownStaleRead(t *testing.T) {
+	testenv.Long(t)
 	missingUnder := func(kind fault.Kind) change {
 		return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			execute := h.Execute
@@ -181,6 +184,7 @@ func inVirtualTime(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 }
 
 func TestTheFileNamesNoFaultThatOnlyCausesElections(t *testing.T) {
+	testenv.Long(t)
 	_, dir, _ := hunted(t, failsUnder(fault.Partition, "linearizable"))
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), knownOf(t, dir))
 
@@ -190,6 +194,7 @@ func TestTheFileNamesNoFaultThatOnlyCausesElections(t *testing.T) {
 }
 
 func TestAKnownSymptomIsNewIfItNeedsAFaultThatTheFileDoesNotName(t *testing.T) {
+	testenv.Long(t)
 	accepted := knowing(known.Finding{Check: "linearizable", Complete: true, Entries: []string{known.All}})
 	everyRestart := func(run schedule.Schedule) verdict.Check {
 		if has(run, fault.Crash) {
@@ -248,6 +253,7 @@ func TestTheFileNamesTheSpecialFaultsOfARunThatWasNotShrunk(t *testing.T) {
 }
 
 func TestAPassNamesTheLinesThatAcceptAWholeClass(t *testing.T) {
+	testenv.Long(t)
 	for want, faults := range map[bool]known.Faults{true: nil, false: {fault.PowerCut}} {
 		accepted := knowing(known.Finding{Check: "linearizable", Faults: faults, Entries: []string{known.All}})
 		s, _, _ := hunted(t, failsUnder(fault.PowerCut, "linearizable"), accepted)
@@ -258,6 +264,7 @@ func TestAPassNamesTheLinesThatAcceptAWholeClass(t *testing.T) {
 }
 
 func TestTheFileGrowsByTheErrorThatMakesAKnownSymptomNew(t *testing.T) {
+	testenv.Long(t)
 	logging := func(words string) change {
 		return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			execute := h.Execute

@@ -49,6 +49,7 @@ func TestTheNextHuntInheritsTheTriedDiskCalls(t *testing.T) {
 }
 
 func TestAHuntWithoutASweepDoesNotLoseTheTriedDiskCalls(t *testing.T) {
+	testenv.Long(t)
 	onlyPauses := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"pause"} }
 
 	first, firstDir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds), withOneDiskCall)
@@ -60,6 +61,7 @@ func TestAHuntWithoutASweepDoesNotLoseTheTriedDiskCalls(t *testing.T) {
 }
 
 func TestWhatTheSweepHasLeftOutIsNamedAsNotTried(t *testing.T) {
+	testenv.Long(t)
 	inRealTime := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = false }
 
 	for _, c := range []struct {

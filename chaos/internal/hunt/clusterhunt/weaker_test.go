@@ -56,6 +56,7 @@ func TestStaleReadsWithoutAFaultAreOneFindingAndHideNoLostWrite(t *testing.T) {
 }
 
 func TestAKnownFindingWeakensTheModelOnlyIfItsRepliesCannotBeSetAside(t *testing.T) {
+	testenv.Long(t)
 	for kind, weakens := range map[string]bool{"": true, "stale-read-at-follower": false} {
 		accepted := knowing(known.Finding{Check: strings.TrimSuffix("linearizable: "+kind, ": "), Entries: []string{known.All}})
 		s, _, _ := hunted(t, staleReads, withList, accepted, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sleep"
+	"raftlab/internal/testenv"
 )
 
 // outage breaks all runs that execute at some time between `from` and `to`.
@@ -58,6 +59,7 @@ func census(workers int, at time.Duration, counted *atomic.Int64) func(*hunt.Hun
 }
 
 func TestAShortOutageCostsNoWorkerForGood(t *testing.T) {
+	testenv.Long(t)
 	for _, workers := range []int{1, 3, 16} {
 		var working atomic.Int64
 		s, _, _ := hunted(t, healthy, outage(10*time.Second, 70*time.Second), census(workers, 4*time.Minute, &working))

@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/protocol/transcript"
+	"raftlab/internal/testenv"
 	"raftlab/internal/text/mask"
 )
 
@@ -234,6 +235,7 @@ func TestNonsenseMakesAConnectionOpaque(t *testing.T) {
 }
 
 func TestEndlessInputTakesBoundedMemory(t *testing.T) {
+	testenv.Long(t)
 	for name, input := range map[string]struct {
 		start string
 		next  func(i int) string
