@@ -101,7 +101,7 @@ func (c *leaderClocks) get(ctx context.Context, to Requester, leader raft.ID) (*
 		return nil, err
 	}
 	if len(reply) != replyHead+8 || reply[0] != 0 {
-		return nil, errors.New("the leader has not told the time of its timer")
+		return nil, errors.New("the leader did not report its clock")
 	}
 	clock := &leaderClock{leader: leader, reads: binary.BigEndian.Uint64(reply[replyHead:]), at: time.Now()}
 	c.latest.Store(clock)

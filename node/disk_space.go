@@ -141,7 +141,7 @@ func (s *diskSpace) check() {
 // noteInodes logs when the disk runs out of inodes. The log can then only grow, because the node cannot write a snapshot.
 func (s *diskSpace) noteInodes(none bool) {
 	if was := s.noInodes.Swap(none); none && !was {
-		s.node.logger.Error("the disk has no free inode, so the node cannot create files: remove other files from this file system; df -i shows its inodes")
+		s.node.logger.Error("the disk has no free inodes, so the node cannot create files: remove other files from this file system (see df -i)")
 	}
 }
 
@@ -150,9 +150,9 @@ func (s *diskSpace) isShort(short bool) {
 	if was := s.short.Swap(short); was != short {
 		s.changed = time.Now()
 		if short && s.noInodes.Load() {
-			s.node.logger.Error("no free inode: node refuses commands that add data")
+			s.node.logger.Error("no free inodes: rejecting writes that add data")
 		} else if short {
-			s.node.logger.Error("disk full: node refuses commands that add data; delete data or enlarge the disk", "needed_bytes", s.snapshot.Load()+s.Log)
+			s.node.logger.Error("disk full: rejecting writes that add data; delete data or enlarge the disk", "needed_bytes", s.snapshot.Load()+s.Log)
 		} else {
 			s.node.logger.Info("disk has space again")
 		}

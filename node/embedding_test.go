@@ -98,7 +98,7 @@ func TestNewNodesThatCouldElectASecondLeaderFail(t *testing.T) {
 	for _, n := range []*node.Node{embed(t, members[1], 1, members), embed(t, members[2], 1, members)} {
 		select {
 		case err := <-n.Failed():
-			if !strings.Contains(err.Error(), "founded with different members") {
+			if !strings.Contains(err.Error(), "bootstrapped with different members") {
 				t.Errorf("the node has failed with %v", err)
 			}
 		case <-time.After(30 * time.Second):

@@ -75,5 +75,5 @@ func (e *events) close() {
 
 // reportViolation logs a message that Raft dropped; see raft.Config.Violation.
 func (n *Node) reportViolation(message string) {
-	n.logger.Error("message dropped: no correct node sends it; look for a node of another cluster, a bug or damaged memory", "message", message)
+	n.logger.Error("message dropped: no correct node would send it; suspect a node from another cluster, a bug or memory corruption", "message", message)
 }

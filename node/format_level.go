@@ -28,7 +28,7 @@ func (n *Node) recallLevel(transport Transport) error {
 	}
 	used := n.lineage.Level()
 	if used > machine.FormatLevel() {
-		return &format.NewerError{What: "the cluster of this data directory", Needs: used, Has: machine.FormatLevel()}
+		return &format.NewerError{What: "this data directory's cluster", Needs: used, Has: machine.FormatLevel()}
 	}
 	n.levels.RequireLevel(used)
 	return nil
@@ -49,6 +49,6 @@ func (n *Node) rememberLevel() {
 		return
 	}
 	if err := n.lineage.RememberLevel(n.usedLevel()); err != nil {
-		n.logger.Warn("cannot write to the data directory which format level the cluster has used", "error", err)
+		n.logger.Warn("cannot save the cluster's format level to the data directory", "error", err)
 	}
 }

@@ -207,7 +207,7 @@ func (n *Node) encodeReply(kind requestKind, applied Applied, err error) []byte 
 
 func (n *Node) decodeReply(kind requestKind, b []byte) (Applied, error) {
 	if len(b) < replyHead {
-		return Applied{}, fmt.Errorf("%w: the reply of the leader has only %d bytes, want at least %d", ErrUnknown, len(b), replyHead)
+		return Applied{}, fmt.Errorf("%w: the leader's reply has only %d bytes, want at least %d", ErrUnknown, len(b), replyHead)
 	}
 	applied := Applied{Index: raft.Index(binary.BigEndian.Uint64(b[1:])), Term: raft.Term(binary.BigEndian.Uint64(b[9:]))}
 	rest := b[replyHead:]

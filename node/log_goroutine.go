@@ -116,12 +116,12 @@ func (n *Node) syncOrWaitForSpace(w *driver.Writer) error {
 		if !errors.Is(err, wal.ErrFull) {
 			n.diskErr.Store(nil)
 			if waiting && err == nil {
-				n.logger.Info("log writes succeed again")
+				n.logger.Info("log writes are succeeding again")
 			}
 			return err
 		}
 		if !waiting {
-			n.logger.Error("log write failed: disk full; the node acknowledges no writes", "error", err)
+			n.logger.Error("log write failed: disk full; not acknowledging writes", "error", err)
 			n.diskErr.Store(&err)
 		}
 		n.diskSpace.releaseReserve(!waiting)

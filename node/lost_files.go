@@ -29,7 +29,7 @@ func (n *Node) leaveIfFilesLost() bool {
 
 	n.lostFiles.Store(&err)
 	n.events.publish(err.Error())
-	n.logger.Error("this node acknowledges nothing more", "error", err)
+	n.logger.Error("this node has stopped acknowledging writes", "error", err)
 	n.post((*driver.Driver).Exclude)
 	return true
 }
@@ -38,7 +38,7 @@ func (n *Node) leaveIfFilesLost() bool {
 type filesAreBack struct{}
 
 func (filesAreBack) Error() string {
-	return "the data directory has lost files for a while, but they are back: restart this node with the same directory"
+	return "the data directory has lost files temporarily, and they are back: restart this node with the same directory"
 }
 
 func (filesAreBack) Unwrap() error { return wal.ErrLost }
@@ -62,7 +62,7 @@ func (n *Node) followLostFiles() {
 		before := *n.lostFiles.Swap(&err)
 		if err.Error() != before.Error() {
 			n.events.publish(err.Error())
-			n.logger.Error("this node still acknowledges nothing", "error", err)
+			n.logger.Error("this node is still not acknowledging writes", "error", err)
 		}
 	}
 }
@@ -127,8 +127,8 @@ func (n *Node) replaceMissingLineage() {
 
 	err := n.lineage.Rewrite()
 	if err != nil {
-		n.logger.Error("the lineage file was deleted, and cannot be written again: after a restart, the other nodes would refuse this node", "error", err)
+		n.logger.Error("the lineage file was deleted and cannot be rewritten: the other nodes would reject this node after a restart", "error", err)
 		return
 	}
-	n.logger.Warn("the lineage file was deleted; it was written again from memory")
+	n.logger.Warn("the lineage file was deleted; rewrote it from memory")
 }

@@ -13,10 +13,10 @@ func (n *Node) watchMemory(machine SizedMachine, bytesMax int64) {
 		switch used, applied := machine.StateBytes(); {
 		case !warned && used >= bytesMax/10*8:
 			warned = true
-			n.logger.Warn("the data has used 80% of its memory; at 100%, commands that add data are refused: delete data, or give all nodes more memory", "bytes", used, "limit", bytesMax)
+			n.logger.Warn("data has reached 80% of its memory limit; at 100%, writes that add data are rejected: delete data, or give all nodes more memory", "bytes", used, "limit", bytesMax)
 		case warned && applied > 0 && used < bytesMax/10*7:
 			warned = false
-			n.logger.Info("the data has enough memory again", "bytes", used, "limit", bytesMax)
+			n.logger.Info("data is well below its memory limit again", "bytes", used, "limit", bytesMax)
 		}
 		select {
 		case <-every.C:

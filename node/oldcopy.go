@@ -16,12 +16,12 @@ import (
 // member finds that the copy is too old, the node stops exchanging Raft messages, but remains a member until an operator removes it.
 
 // OutdatedAdvice tells an operator how a node with an outdated data directory can rejoin.
-const OutdatedAdvice = "this node runs on an older copy of its data directory, or its cluster was replaced, so the cluster excludes it; " +
-	"to return as a new node, stop it, remove it with DELETE /__pyraft/peer/ADDRESS at another node, empty its data directory and start it with --join; " +
-	"if the other nodes have no leader, first start all members; only if there is still no leader, run raftd recover on a node that is not excluded"
+const OutdatedAdvice = "this node is running on an older copy of its data directory, or its cluster was replaced, so the cluster excludes it; " +
+	"to rejoin as a new node, stop it, remove it with DELETE /__pyraft/peer/ADDRESS on another node, empty its data directory and start it with --join; " +
+	"if the other nodes have no leader, first start all members; as a last resort, run raftd recover on a node that is not excluded"
 
-const replacedAdvice = "this node serves nothing more, because its cluster was replaced by raftd restore or raftd recover; " +
-	"to return as a new node, stop it, empty its data directory and start it with --join and the address of a node of the new cluster"
+const replacedAdvice = "this node has stopped serving because its cluster was replaced by raftd restore or raftd recover; " +
+	"to rejoin as a new node, stop it, empty its data directory and start it with --join pointing at the new cluster"
 
 // ExclusionAdvice tells an operator how an excluded node can rejoin. The reason is Status.Outdated.
 func ExclusionAdvice(reason string) string {
@@ -101,7 +101,7 @@ func (n *Node) NotifyOutdated(by raft.ID, reason string) {
 		return
 	}
 	if err := n.lineage.Refuse(reason); err != nil {
-		n.logger.Warn("cannot record that another member refuses this data directory", "error", err)
+		n.logger.Warn("cannot record that another member rejected this data directory", "error", err)
 	}
 	n.exclude(reason, by.String())
 }
@@ -122,17 +122,17 @@ func (n *Node) startLineage(config *driver.Config) {
 		return
 	}
 	if err := n.lineage.Undurable(); err != nil {
-		n.logger.Warn("cannot write the id of this start to the data directory: until this is possible, this node does not connect to other members", "error", err)
+		n.logger.Warn("cannot save this start's ID to the data directory; not connecting to other members until that succeeds", "error", err)
 	}
 	if !n.lineage.Copied() {
 		return
 	}
-	n.logger.Warn("data directory was copied since the last start: until this node has caught up, its vote counts only if all voters agree; if no node becomes leader, start all voters, or return to the original directories")
+	n.logger.Warn("data directory was copied since the last start: until this node catches up, its vote counts only if all voters agree; if no leader is elected, start all voters, or go back to the original directories")
 	config.Raft.Unconfirmed, config.Raft.FirstTerm = true, n.lineage.FirstTerm(n.clock.Now())
 	config.OnConfirmed = func(now lineage.LogEnd) {
 		n.done.Go(func() {
 			if err := n.lineage.Confirm(now); err != nil {
-				n.logger.Warn("cannot write to the data directory that this node has caught up", "error", err)
+				n.logger.Warn("cannot record in the data directory that this node has caught up", "error", err)
 				return
 			}
 			n.logger.Info("node has caught up: its vote counts again")

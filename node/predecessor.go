@@ -67,7 +67,7 @@ func (n *Node) awaitPredecessor(transport Transport, address string) {
 }
 
 func (n *Node) replace(p *lineage.Predecessor, asker clusterAsker, address string) {
-	n.logger.Info("raftd restore or raftd recover has created this cluster: asking whether nodes of the old cluster still run")
+	n.logger.Info("this cluster was created by raftd restore or raftd recover: checking whether nodes of the old cluster are still running")
 	ctx := n.snapshots.context
 	switch err := n.lookForOldNodes(ctx, p, asker, address); {
 	case ctx.Err() != nil: // the node stops
@@ -75,7 +75,7 @@ func (n *Node) replace(p *lineage.Predecessor, asker clusterAsker, address strin
 		n.fail(fmt.Errorf("node: %w", err))
 	default:
 		if err := n.lineage.EndPredecessor(); err != nil {
-			n.logger.Warn("this node will ask the members of the old cluster again at its next start", "error", err)
+			n.logger.Warn("this node will check the old cluster's members again at its next start", "error", err)
 		}
 		n.waits.Store(false)
 	}

@@ -40,7 +40,7 @@ func TestARestoredClusterStartsOnlyIfNoNodeOfAnotherClusterCanAnswer(t *testing.
 	}{
 		"another cluster":      {oldMember{cluster: 8}, nil, "belongs to cluster"},
 		"a node that connects": {oldMember{}, &founding.Sighting{Address: "n3:8000", Cluster: 8}, "n3:8000 belongs to cluster"},
-		"a suspended node":     {oldMember{hangs: true, err: errors.New("timeout")}, nil, "does not answer"},
+		"a suspended node":     {oldMember{hangs: true, err: errors.New("timeout")}, nil, "does not respond"},
 		"a node that joined":   {oldMember{cluster: ours}, nil, ""},
 		"a node without data":  {oldMember{}, nil, ""},
 		"a stopped node":       {oldMember{err: errors.New("connection refused")}, nil, ""},

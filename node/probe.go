@@ -63,9 +63,9 @@ func (n *Node) probeLog(ctx context.Context) error {
 		var problem error
 		switch {
 		case status.Durable < last:
-			problem = errors.New("node: the disk of this node does not finish its writes")
+			problem = errors.New("node: disk writes on this node are stalled")
 		case status.Commit < last:
-			problem = errors.New("node: no majority stores new entries")
+			problem = errors.New("node: new entries are not reaching a majority")
 		default:
 			return nil
 		}

@@ -40,7 +40,7 @@ func (m *snapshotManager) replaceIfLost(s raft.Snapshot, err error) bool {
 	if !snapshot.IsLost(err) {
 		return false
 	}
-	m.node.logger.Warn("the latest snapshot is damaged; taking it again from memory", "index", s.Index, "error", err)
+	m.node.logger.Warn("the latest snapshot is damaged; retaking it from memory", "index", s.Index, "error", err)
 	m.node.post((*driver.Driver).SnapshotLost)
 	return true
 }

@@ -62,7 +62,7 @@ func (n *Node) publish() {
 	}
 	s.Removed = s.Removed || s.Leader == 0 && n.removalReported.Load()
 	if before := n.status.Load(); before != nil && s.Outrun > before.Outrun {
-		n.logger.Warn("a follower needs another snapshot, because the writes during its last one did not fit into the memory: write less, give the nodes more memory, or make the link faster")
+		n.logger.Warn("a follower needs another snapshot because the writes made during the last transfer did not fit in memory: reduce the write rate, add memory, or use a faster link")
 	}
 	n.reportDifferences(&s)
 	n.status.Store(&s)

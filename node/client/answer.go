@@ -26,7 +26,7 @@ func (a *answer) writtenVersion() (Version, error) {
 	version := cmp.Or(versionOf(a.header.Get("Etag")), versionOf(a.header.Get("Raft-Index")))
 	if version == 0 {
 		return 0, &Error{Status: a.status, Code: versionLost, Unknown: true,
-			Message: "the reply has no version; let each proxy pass the headers ETag and Raft-Index"}
+			Message: "the response has no version; configure proxies to pass the ETag and Raft-Index headers through"}
 	}
 	return version, nil
 }
@@ -46,12 +46,12 @@ func (a *answer) servedBy() string { return a.header.Get("Raft-Served-By") }
 func (a *answer) err() error {
 	e := &Error{Status: a.status, Code: "http_" + strconv.Itoa(a.status)}
 	if !a.fromNode() {
-		e.Message = fmt.Sprintf("the reply is not from raftd: %d %s", a.status, http.StatusText(a.status))
+		e.Message = fmt.Sprintf("the response is not from raftd: %d %s", a.status, http.StatusText(a.status))
 		return e
 	}
 	if a.fromOtherCluster {
 		e.Code = "other_cluster"
-		e.Message = fmt.Sprintf("%s belongs to the cluster %s, which is not that of this client", a.servedBy(), a.cluster())
+		e.Message = fmt.Sprintf("%s belongs to cluster %s, not to this client's cluster", a.servedBy(), a.cluster())
 		return e
 	}
 	if a.status == http.StatusOK {
@@ -59,7 +59,7 @@ func (a *answer) err() error {
 	}
 	e.Message = http.StatusText(a.status)
 	if leader := a.header.Get("Raft-Leader"); a.status == http.StatusTemporaryRedirect {
-		e.Message = fmt.Sprintf("the node redirects clients to the leader, %s; add every node to Config.Nodes, with an address that this client can reach", leader)
+		e.Message = fmt.Sprintf("the node redirects clients to the leader, %s; add every node to Config.Nodes, using addresses this client can reach", leader)
 	}
 	var body struct{ Error, Message string }
 	if json.Unmarshal(a.body, &body) == nil && body.Error != "" {

@@ -42,7 +42,7 @@ type call struct {
 
 func (w *call) checkConditions() error {
 	if len(w.conditions) > 1 || slices.Contains(w.conditions, Condition{}) {
-		return &Error{Message: "a write accepts only one condition, from IfVersion or IfAbsent; for several conditions, use Txn"}
+		return &Error{Message: "a write takes only one condition, IfVersion or IfAbsent; use Txn for more"}
 	}
 	return nil
 }
@@ -280,11 +280,11 @@ func outcomeIs(err error, unknown bool) error {
 }
 
 func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
-	e := &Error{Unknown: unknown, cause: ctx.Err(), Message: fmt.Sprintf("%v: no answer; last error: %v", ctx.Err(), err)}
+	e := &Error{Unknown: unknown, cause: ctx.Err(), Message: fmt.Sprintf("%v: no response; last error: %v", ctx.Err(), err)}
 	var last *Error
 	if a != nil && errors.As(err, &last) {
 		e.Status, e.Code = last.Status, last.Code
-		e.Message = fmt.Sprintf("%v: no node carried out the request; last reply: %s", ctx.Err(), last.Message)
+		e.Message = fmt.Sprintf("%v: no node executed the request; last response: %s", ctx.Err(), last.Message)
 	}
 	return e
 }
@@ -347,7 +347,7 @@ func decoded(reply *http.Response) (io.Reader, error) {
 	case "gzip":
 		return gzip.NewReader(reply.Body)
 	default:
-		return nil, fmt.Errorf("a proxy has compressed the reply with %q, which the client has not asked for", coding)
+		return nil, fmt.Errorf("a proxy compressed the response with %q, which the client did not request", coding)
 	}
 }
 

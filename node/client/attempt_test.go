@@ -62,7 +62,7 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 		{"503", client.Failed, "last reply: got 503; nothing was done", 0},
 		{"504", client.Unknown, "last reply: got 504; the write may have taken effect", 0},
 		{"500 503", client.Unknown, "the write may have taken effect", 0},
-		{"lost", client.Unknown, "no answer", 0},
+		{"lost", client.Unknown, "no response", 0},
 		{"503 lost", client.Unknown, "the write may have taken effect", 0},
 		// "proxy" means that a program other than raftd sends this status.
 		{"proxy503", client.Unknown, "not from raftd: 503 Service Unavailable; the write may have taken effect", 0},

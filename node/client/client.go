@@ -111,7 +111,7 @@ const idleConnectionsMax = 64
 // New returns a Client. The Client opens no connection before its first request.
 func New(config Config) (*Client, error) {
 	if len(config.Nodes) == 0 {
-		return nil, errors.New("client: no nodes: give the host:port of at least one")
+		return nil, errors.New("client: no nodes: give at least one host:port")
 	}
 	for _, m := range config.Nodes {
 		_, _, err := net.SplitHostPort(m)
@@ -135,7 +135,7 @@ func New(config Config) (*Client, error) {
 		slowAttempt = timeout.Default
 	}
 	if config.Attempt < 0 || config.Attempt > attemptMax {
-		return nil, fmt.Errorf("client: Attempt %v must be above 0 and at most %v", config.Attempt, attemptMax)
+		return nil, fmt.Errorf("client: Attempt %v must be positive and at most %v", config.Attempt, attemptMax)
 	}
 	if config.Dial == nil {
 		config.Dial = (&net.Dialer{Timeout: time.Second}).DialContext
@@ -174,7 +174,7 @@ func New(config Config) (*Client, error) {
 func (c *Client) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	config := c.config.CurrentTLS().Clone()
 	if config == nil {
-		return nil, errors.New("the function Config.CurrentTLS has returned nil")
+		return nil, errors.New("Config.CurrentTLS returned nil")
 	}
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address) // New has checked the address
@@ -322,7 +322,7 @@ func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition
 	t := Txn{Then: []Op{OpDelete(key)}} // unlike the reply to DELETE, its result tells at a node of the previous release too
 	for _, condition := range conditions {
 		if len(conditions) > 1 || condition.version == 0 {
-			return false, &Error{Message: "Delete accepts only one condition, from IfVersion with a version above 0; for others, use Txn"}
+			return false, &Error{Message: "Delete takes only one condition, IfVersion with a positive version; use Txn for others"}
 		}
 		t.If = []Check{KeyHasVersion(key, condition.version)}
 	}

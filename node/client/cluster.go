@@ -116,7 +116,7 @@ func (c *Client) askAll(ctx context.Context, patience time.Duration) survey {
 		for !ended[i] {
 			p := <-done
 			if p.err != nil {
-				p.err = fmt.Errorf("%s has not answered in time", c.nodes[p.address])
+				p.err = fmt.Errorf("%s did not respond in time", c.nodes[p.address])
 			}
 			s[p.address], ended[p.address] = p, true
 		}
@@ -184,8 +184,8 @@ func (s survey) disagreement(addresses []string) *Error {
 			found = append(found, addresses[p.address]+" is in "+p.cluster)
 		}
 	}
-	return &Error{Code: clustersDiffer, Message: "the addresses lead to different clusters: " + strings.Join(found, ", ") +
-		"; list only one cluster, or replace the node that has lost its data"}
+	return &Error{Code: clustersDiffer, Message: "the addresses belong to different clusters: " + strings.Join(found, ", ") +
+		"; list only one cluster, or replace the node that lost its data"}
 }
 
 // followReplacement changes to a cluster that has taken the place of the client's own: it was restored or recovered from it, or has most of

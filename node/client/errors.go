@@ -10,7 +10,7 @@ import (
 // A call that returns one of these errors has changed nothing.
 var (
 	ErrNotFound  = errors.New("client: no such key")
-	ErrCondition = errors.New("client: the condition does not hold")
+	ErrCondition = errors.New("client: condition failed")
 )
 
 // Error describes a call that was refused or got no answer. Use errors.As to get the Error from a returned error.
@@ -41,13 +41,13 @@ func (e *Error) tookEffect() bool {
 // noVersion returns the error for a key that a reply shows without its version.
 func noVersion(key string) *Error {
 	return &Error{Status: http.StatusOK, Code: "no_version",
-		Message: fmt.Sprintf("the reply has no version of the key %q; let each proxy pass the header ETag and the body unchanged", key)}
+		Message: fmt.Sprintf("the response has no version for key %q; configure proxies to pass the ETag header and the body through unchanged", key)}
 }
 
 func (e *Error) Error() string {
 	outcome := "nothing was done"
 	if e.tookEffect() {
-		outcome = "the write has taken effect"
+		outcome = "the write took effect"
 	} else if e.Unknown {
 		outcome = "the write may have taken effect"
 	}

@@ -156,7 +156,7 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 	}
 	err = json.Unmarshal(a.body, &reply)
 	if err != nil || reply.Keys == nil {
-		return page{}, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
+		return page{}, &Error{Status: a.status, Message: "the response is not a valid key listing", cause: err}
 	}
 
 	entries := make([]Entry, 0, len(reply.Keys)+len(reply.Prefixes))

@@ -18,7 +18,7 @@ import (
 
 // ErrLocked means that another contender holds the lock, or is next to get it. It is the error of TryLock. The error of Lock or Elect
 // matches it too if the context has ended behind such a contender.
-var ErrLocked = errors.New("client: the lock is taken")
+var ErrLocked = errors.New("client: the lock is held")
 
 // Lock waits until this client holds the lock, or the context ends. The context does not limit the Lease. Waiters get the lock in the order
 // of their calls; one that cannot reach the cluster for its TTL queues again. If a holder dies, the lock is free after about the TTL. A TTL
@@ -72,7 +72,7 @@ type bid struct {
 func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 	switch {
 	case b.name == "" || b.ttl <= 0:
-		return nil, &Error{Message: fmt.Sprintf("a lock needs a name and a TTL above 0, but has %q and %v", b.name, b.ttl)}
+		return nil, &Error{Message: fmt.Sprintf("a lock requires a name and a positive TTL, got %q and %v", b.name, b.ttl)}
 	case !utf8.ValidString(b.candidate):
 		return nil, &Error{Message: fmt.Sprintf("the candidate %q is not valid UTF-8", b.candidate)}
 	}
@@ -108,9 +108,9 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 
 // refusal returns the error of a contender that is not the first. `ended` is the error of its context, or nil if it does not wait.
 func (b bid) refusal(ended error, holder contender) error {
-	e := &Error{locked: true, cause: ended, Message: fmt.Sprintf("the lock %q is taken; its holder has the token %d", b.name, holder.token)}
+	e := &Error{locked: true, cause: ended, Message: fmt.Sprintf("the lock %q is held; its holder has token %d", b.name, holder.token)}
 	if ended != nil {
-		e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ended, b.name, holder.token)
+		e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has token %d", ended, b.name, holder.token)
 	}
 	candidate := lockqueue.Candidate(holder.value)
 	if candidate != "" {

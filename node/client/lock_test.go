@@ -88,7 +88,7 @@ func TestAWaiterThatGivesUpNamesTheHolder(t *testing.T) {
 	}
 	defer waiter.Close()
 	_, err = waiter.Lock(ctx, "held", time.Minute)
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprint("holder has the token ", holder.Token())) {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprint("holder has token ", holder.Token())) {
 		t.Errorf("got the error %v", err)
 	}
 }
@@ -145,7 +145,7 @@ func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testi
 	defer c.Close()
 	first, token := renewedLock(t, c, "cut")
 	if token != first.Token() {
-		t.Errorf("after a renewal, the holder has the token %d, want %d", token, first.Token())
+		t.Errorf("after a renewal, the holder has token %d, want %d", token, first.Token())
 	}
 	cut.Store(true)
 	ctx := within(t)
@@ -154,7 +154,7 @@ func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testi
 		t.Fatal(err)
 	}
 	if cause := context.Cause(first.Context()); cause != client.ErrLeaseLost || second.Token() <= first.Token() {
-		t.Errorf("the second holder has the token %d after %d, and the first context has the cause %v", second.Token(), first.Token(), cause)
+		t.Errorf("the second holder has token %d after %d, and the first context has the cause %v", second.Token(), first.Token(), cause)
 	}
 	_ = second.Release(ctx)
 }

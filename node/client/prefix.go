@@ -47,7 +47,7 @@ func (c *Client) Count(ctx context.Context, prefix string) (int, error) {
 	var reply struct{ Count *int }
 	err = json.Unmarshal(a.body, &reply)
 	if err != nil || reply.Count == nil {
-		return 0, &Error{Status: a.status, Message: "the reply is not a valid number of keys", cause: err}
+		return 0, &Error{Status: a.status, Message: "the response is not a valid key count", cause: err}
 	}
 	return *reply.Count, nil
 }

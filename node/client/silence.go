@@ -14,7 +14,7 @@ import (
 
 // An attempt ends after silence, and not while bytes move. A timer measures the silence, and each sign of life starts it anew.
 
-var errSilent = errors.New("the node has fallen silent")
+var errSilent = errors.New("the node stopped responding")
 
 // impatientReader runs a timer while it waits for bytes, and not while the caller handles them.
 type impatientReader struct {

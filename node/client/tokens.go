@@ -10,7 +10,7 @@ import (
 
 // errTokensUnread means that a node has refused the token, and that Config.Tokens has failed. A file is empty for a moment while it is
 // written, so this error is not final.
-var errTokensUnread = errors.New("the node refused the token, and no other one can be read")
+var errTokensUnread = errors.New("the node rejected the token, and no other token could be read")
 
 // firstToken returns the token that a new client sends.
 func (c *Config) firstToken() (string, error) {
@@ -32,7 +32,7 @@ func (c *Config) readTokens() (tokens []string, err error) {
 	}
 
 	if slices.ContainsFunc(tokens, func(token string) bool { return !fitsHeader(token) }) {
-		return nil, errors.New("the token contains a control character; remove the line end if it was read from a file")
+		return nil, errors.New("the token contains a control character; if it was read from a file, trim the trailing newline")
 	}
 	return tokens, err
 }

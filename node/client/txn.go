@@ -113,7 +113,7 @@ func (c *Client) Add(ctx context.Context, key string, by int64) (int64, error) {
 // window is over, the key expires, and the sum begins anew. `left` is the rest of the window.
 func (c *Client) AddInWindow(ctx context.Context, key string, by int64, window time.Duration) (sum int64, left time.Duration, err error) {
 	if window <= 0 {
-		return 0, 0, &Error{Message: fmt.Sprintf("the window %v must be above 0", window)}
+		return 0, 0, &Error{Message: fmt.Sprintf("window %v must be positive", window)}
 	}
 	return c.add(ctx, OpAdd(key, by).WithTTL(window).KeepTTL())
 }
@@ -125,7 +125,7 @@ func (c *Client) add(ctx context.Context, add Op) (sum int64, left time.Duration
 	}
 	sum, err = strconv.ParseInt(string(t.Results[0].Value.Data), 10, 64)
 	if err != nil {
-		return 0, 0, &Error{Status: http.StatusOK, Unknown: true, Message: "the reply is not a valid sum"}
+		return 0, 0, &Error{Status: http.StatusOK, Unknown: true, Message: "the response is not a valid sum"}
 	}
 	return sum, t.Results[0].Value.ExpiresIn, nil
 }
@@ -189,7 +189,7 @@ func (t *Txn) call() (w *call, writes bool, err error) {
 	}
 	for _, key := range t.keys() {
 		if !utf8.ValidString(key) { // JSON cannot contain it
-			return nil, false, &Error{Message: fmt.Sprintf("the key %q is not valid UTF-8", key)}
+			return nil, false, &Error{Message: fmt.Sprintf("key %q is not valid UTF-8", key)}
 		}
 	}
 	encoded, err := json.Marshal(body)
@@ -227,7 +227,7 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 			Deleted, Kept int
 		}
 	}
-	invalid := &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction"}
+	invalid := &Error{Status: a.status, Unknown: writes, Message: "the response is not a valid transaction result"}
 	invalid.cause = json.Unmarshal(a.body, &reply)
 	if invalid.cause != nil || reply.Succeeded == nil {
 		return TxnResult{}, invalid
@@ -238,7 +238,7 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 	}
 	if reply.Results == nil {
 		return t, &Error{Status: a.status, Unknown: true, Code: resultsForgotten,
-			Message: "the first answer to the transaction was lost, and the cluster no longer has its results"}
+			Message: "the transaction's original response was lost, and the cluster no longer has its results"}
 	}
 	if len(reply.Results) != len(ops) {
 		return TxnResult{}, invalid

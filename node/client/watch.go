@@ -49,7 +49,7 @@ func (c *Client) Watch(ctx context.Context, prefix string) iter.Seq2[Event, erro
 // WatchKey is Watch for one key.
 func (c *Client) WatchKey(ctx context.Context, key string) iter.Seq2[Event, error] {
 	if key == "" { // WatchWith would watch all keys
-		return func(yield func(Event, error) bool) { yield(Event{}, &Error{Message: "the key of a watch is empty"}) }
+		return func(yield func(Event, error) bool) { yield(Event{}, &Error{Message: "the watch key is empty"}) }
 	}
 	return onlyChanges(c.WatchWith(ctx, WatchOptions{Key: key}))
 }
@@ -120,7 +120,7 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 			}
 			if s.unfinished >= unfinishedMax && ctx.Err() == nil {
 				yield(Event{}, &Error{Code: "too_slow", watching: true,
-					Message: fmt.Sprintf("the watch has begun its state %d times without completing it; watch fewer keys: %v", s.unfinished, err)})
+					Message: fmt.Sprintf("the watch restarted its initial state %d times without finishing; watch fewer keys: %v", s.unfinished, err)})
 				return
 			}
 
@@ -166,7 +166,7 @@ func downAt(node string, err error) *Error {
 	if refusal, ok := errors.AsType[*Error](err); ok {
 		down.Status, down.Code, down.Message = refusal.Status, refusal.Code, refusal.Message
 	}
-	down.Message = fmt.Sprintf("the watch is down at %s: %s", node, down.Message)
+	down.Message = fmt.Sprintf("watch interrupted at %s: %s", node, down.Message)
 	return down
 }
 
@@ -204,7 +204,7 @@ func newStream(o WatchOptions, attempt time.Duration, yield func(Event, error) b
 
 // ended returns the last error of a watch whose context has ended.
 func (s *stream) ended(cause error) error {
-	e := &Error{cause: cause, Message: fmt.Sprintf("%v: the watch has ended", cause), watching: true}
+	e := &Error{cause: cause, Message: fmt.Sprintf("%v: the watch ended", cause), watching: true}
 	if s.down != nil {
 		e.Status, e.Code, e.Message = s.down.Status, s.down.Code, fmt.Sprintf("%v: %s", cause, s.down.Message)
 	}
@@ -272,14 +272,14 @@ func (s *stream) read(from *bufio.Reader) error {
 	for {
 		text, err := from.ReadBytes('\n')
 		if err != nil && changes != nil {
-			return fmt.Errorf("the connection broke after %d keys of the state; a node ends a reader that is too slow: %w", len(changes), err)
+			return fmt.Errorf("connection lost after %d keys of the initial state; nodes disconnect slow readers: %w", len(changes), err)
 		} else if err != nil {
-			return fmt.Errorf("the connection broke: %w", err)
+			return fmt.Errorf("connection lost: %w", err)
 		}
 		var line watchLine
 		err = json.Unmarshal(text, &line)
 		if err != nil {
-			return fmt.Errorf("a line of the watch is not valid: %w", err)
+			return fmt.Errorf("invalid line in the watch stream: %w", err)
 		}
 		for _, c := range line.Changes {
 			if c.Version == 0 && !c.Deleted {
@@ -289,11 +289,11 @@ func (s *stream) read(from *bufio.Reader) error {
 		}
 		switch {
 		case line.Type == "end":
-			return &Error{Code: line.Reason, Message: "the node has ended the watch: " + line.Reason}
+			return &Error{Code: line.Reason, Message: "the node closed the watch: " + line.Reason}
 		case line.Type == "state":
 			continue
 		case line.Type == "reset" && s.unfinished >= unfinishedMax:
-			return errors.New("the node begins the state anew")
+			return errors.New("the node restarted the initial state")
 		case line.Type == "reset":
 			s.unfinished++
 		case line.Type == "synced", line.Type == "change", line.Type == "progress" && (s.reports || !s.up):

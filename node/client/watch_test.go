@@ -29,7 +29,7 @@ func TestWatchWithTellsWhenAndWhyItIsDown(t *testing.T) {
 			fmt.Fprintln(w, `{"type":"progress","cursor":"c-1"}`)
 		}
 	}))
-	want := []string{"too many watches", "after 1 keys of the state", "up", "no_leader", "up"}
+	want := []string{"too many watches", "after 1 keys of the initial state", "up", "no_leader", "up"}
 	for event, err := range c.WatchWith(within(t), client.WatchOptions{}) {
 		got := "up"
 		if event.Down != nil {

@@ -275,6 +275,6 @@ func (w *world) checkDurable(m *simNode) {
 		return
 	}
 	if term, ok := r.TermAt(at); ok && m.logModel.durable.term(at) != term {
-		w.fail("disk", "%v regards entry %d of term %d as durable, but on its disk this entry has term %d (0: no entry), and the last entry is %d", m.id, at, term, m.logModel.durable.term(at), m.logModel.durable.last())
+		w.fail("disk", "%v considers entry %d of term %d durable, but on disk that entry has term %d (0: no entry), and the last entry is %d", m.id, at, term, m.logModel.durable.term(at), m.logModel.durable.last())
 	}
 }

@@ -187,14 +187,14 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 		w.markRefusal(c, got)
 		want = l.expected(c, t, e)
 		if by := l.writes[a.value]; c.Op == kv.Put && by != nil && by.outcome == linearizability.Failed && !want.Repeat && want.Err == nil {
-			w.fail("ledger", "call %d failed according to its answer, but entry %d contains its write", by.id, e.Index)
+			w.fail("ledger", "call %d was reported as failed, but entry %d contains its write", by.id, e.Index)
 		}
 	}
 	a.keys = l.present
 	l.agreed = append(l.agreed, a)
 	switch {
 	case want.Repeat && !got.Repeat && got.Err == nil:
-		w.fail("ledger", "%v executed a repeated request a second time, at entry %d after entry %d", m.id, e.Index, want.Index)
+		w.fail("ledger", "%v executed a retried request a second time, at entry %d after entry %d", m.id, e.Index, want.Index)
 	case !l.same(want, got):
 		w.fail("ledger", "%v got the result %+v for entry %d; expected %+v", m.id, got, e.Index, want)
 	case txn != nil:
@@ -207,7 +207,7 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 func (w *world) endProposal(command []byte) {
 	n, known := w.ledger.proposed[string(command)]
 	if known && n == 0 {
-		w.fail("ledger", "a command was committed, although a node had reported that it certainly failed: %.80q", command)
+		w.fail("ledger", "a command was committed after a node reported that it definitely failed: %.80q", command)
 	}
 	if known {
 		w.ledger.proposed[string(command)] = n - 1
@@ -231,7 +231,7 @@ func (w *world) checkRefused(by *simNode, command []byte) {
 		}
 		for i := w.watch.Committed() + 1; i <= r.LastIndex(); i++ {
 			if e, ok := r.EntryAt(i); ok && bytes.Equal(e.Data, command) {
-				w.fail("ledger", "%v reported that a command certainly failed, but %v can still commit it at entry %d", by.id, m.id, i)
+				w.fail("ledger", "%v reported that a command definitely failed, but %v can still commit it at entry %d", by.id, m.id, i)
 			}
 		}
 	}

@@ -216,7 +216,7 @@ func (w *world) missing() string {
 		return "no leader was elected"
 	}
 	if !w.live.answered() {
-		return "clients got too few answers, or no answer to a write"
+		return "clients got too few responses, or no response to a write"
 	}
 	if len(w.ledger.lifetimes) > 0 {
 		return "a key with a TTL has not expired"
@@ -247,7 +247,7 @@ func (w *world) missing() string {
 			return "a healed node does not take a new snapshot"
 		}
 		if m.unanswered > 0 {
-			return "a healed node has not answered a request from the time of the faults"
+			return "a healed node has not answered a request sent during the faults"
 		}
 		if at.Address != m.address {
 			return "the configuration has an old address of a healed node"

@@ -92,7 +92,7 @@ func (w *world) checkLeaderIsMember(m *simNode) {
 	case m.leadsUntil == 0:
 		m.leadsUntil = r.LastIndex()
 	case r.Committed() >= m.leadsUntil:
-		w.fail("members", "%v still leads, although its removal at entry %d is committed", m.id, r.ConfigurationIndex())
+		w.fail("members", "%v is still the leader, although its removal at entry %d is committed", m.id, r.ConfigurationIndex())
 	}
 }
 

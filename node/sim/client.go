@@ -337,7 +337,7 @@ func (c *client) end(x *call, k *keyUse, outcome linearizability.Outcome) {
 	}
 	if outcome == linearizability.Failed && x.value != "" {
 		if at := w.ledger.writtenAt(x); at > 0 {
-			w.fail("ledger", "call %d failed according to its answer, but entry %d contains its write", x.id, at)
+			w.fail("ledger", "call %d was reported as failed, but entry %d contains its write", x.id, at)
 		}
 	}
 	if w.story.on() {

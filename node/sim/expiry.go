@@ -112,7 +112,7 @@ func (w *world) checkQuietLook(m *simNode, quiet *quietLooks, term raft.Term) {
 
 	quiet.count++
 	if quiet.count > quietLooksMax {
-		w.fail("expiry", "%v leads and has keys with a TTL, but has not told the time for %v", m.id, time.Duration(quiet.count)*upkeep.Every)
+		w.fail("expiry", "%v is the leader and has keys with a TTL, but has not advanced the expiry clock for %v", m.id, time.Duration(quiet.count)*upkeep.Every)
 	}
 }
 
@@ -218,9 +218,9 @@ func (w *world) checkTick(m *simNode, e raft.Entry, tick toldTime) {
 		}
 		switch _, exists, _ := m.store.Get(t.key); {
 		case !exists && w.now-t.written < t.ttl:
-			w.fail("expiry", "entry %d has deleted the key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, w.now-t.written, t.index, t.ttl)
+			w.fail("expiry", "entry %d deleted key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, w.now-t.written, t.index, t.ttl)
 		case !exists && time.Duration(t.ticks-1)*upkeep.StepMax < t.ttl:
-			w.fail("expiry", "entry %d has deleted the key %s with the TTL %v after only %d ticks, so a pause was counted",
+			w.fail("expiry", "entry %d deleted key %s with TTL %v after only %d ticks, so a pause was counted",
 				e.Index, t.key, t.ttl, t.ticks)
 		case !exists:
 			gone = append(gone, *t)
@@ -233,6 +233,6 @@ func (w *world) checkTick(m *simNode, e raft.Entry, tick toldTime) {
 		l.write(t.key, version{index: e.Index, expired: true})
 	}
 	if m.store.Len() != l.present {
-		w.fail("expiry", "entry %d has deleted a key that has no TTL", e.Index)
+		w.fail("expiry", "entry %d deleted a key that has no TTL", e.Index)
 	}
 }

@@ -113,10 +113,10 @@ func (w *world) checkStorm() {
 		n.second, n.inSecond = second, 0
 	}
 	if n.inSecond++; n.inSecond > stormInSecond {
-		w.fail("storm", "%d messages were sent in one second: nodes answer each other without end", stormInSecond)
+		w.fail("storm", "%d messages were sent in one second: the nodes are in an endless message loop", stormInSecond)
 	}
 	if n.flying > stormMessages {
-		w.fail("storm", "%d messages are in flight: nodes answer each other without end", stormMessages)
+		w.fail("storm", "%d messages are in flight: the nodes are in an endless message loop", stormMessages)
 	}
 }
 

@@ -89,8 +89,8 @@ svg text{font:11px system-ui,sans-serif}.msg{stroke:#555;stroke-width:1}.append{
 .x{stroke:#c22;stroke-width:2}.commit{fill:#222}.paused{fill:#e9a13b;fill-opacity:.45}.fault{fill:#8a5200}</style>
 <h1>Seed %[1]d: %s</h1>%s<p>%d events in %v of virtual time, trace hash %016x. Faults: %s.</p>
 <p>Time runs downwards, and each node has a lane. A follower is a thin grey line. A leader is a wide line in the colour of its term. A candidate is a pale line.
-The line of a stopped node is dashed. A paused node is orange. The names of faults are brown. Dots are commits.
-Arrows are messages: <span style="color:#2f6fb2">appends</span>, <span style="color:#b2542f">votes</span>, <span style="color:#3a8f4d">snapshots</span>. A lost message is a dashed red arrow with a cross. Point at an element to read more.</p>
+A stopped node is a dashed line. A paused node is orange. Fault names are brown. Dots are commits.
+Arrows are messages: <span style="color:#2f6fb2">appends</span>, <span style="color:#b2542f">votes</span>, <span style="color:#3a8f4d">snapshots</span>. A lost message is a dashed red arrow with a cross. Hover over an element for details.</p>
 `
 
 // diagram is the HTML page of a Picture. Time runs downwards, each node has a lane, and each message is an arrow.
@@ -134,9 +134,9 @@ func (p *Picture) HTML(r Result) string {
 	d.failure(r.Failure)
 	d.WriteString("</svg>\n")
 	if len(r.Story) > 0 {
-		fmt.Fprintf(&d, "<h2>The last events</h2><pre>%s</pre>\n", html.EscapeString(strings.Join(r.Story, "\n")))
+		fmt.Fprintf(&d, "<h2>Last events</h2><pre>%s</pre>\n", html.EscapeString(strings.Join(r.Story, "\n")))
 	}
-	fmt.Fprintf(&d, "<h2>The plan</h2><pre>%s</pre>\n", html.EscapeString(r.Plan.String()))
+	fmt.Fprintf(&d, "<h2>Plan</h2><pre>%s</pre>\n", html.EscapeString(r.Plan.String()))
 	return d.String()
 }
 

@@ -37,7 +37,7 @@ func TestDiagramOfARunIsOneHTMLPageWithoutOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := picture.HTML(r)
-	for _, want := range []string{"<svg", "leads term", "n3", "class=\"msg append\"", "class=\"commit\"", "The plan", "fault 500ms crash leader"} {
+	for _, want := range []string{"<svg", "leads term", "n3", "class=\"msg append\"", "class=\"commit\"", "<h2>Plan</h2>", "fault 500ms crash leader"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the HTML page of the picture does not contain %q", want)
 		}

@@ -29,10 +29,10 @@ func (p *Picture) Story(r Result) (lines []string) {
 		return nil
 	}
 
-	opening := fmt.Sprintf("a cluster of size %d starts", r.Plan.Members)
+	opening := fmt.Sprintf("a %d-node cluster starts", r.Plan.Members)
 	omitted := max(0, len(p.milestones)-milestonesTold)
 	if omitted > 0 {
-		opening += fmt.Sprintf("; these are the last %d of %d events", milestonesTold, len(p.milestones))
+		opening += fmt.Sprintf("; showing the last %d of %d events", milestonesTold, len(p.milestones))
 	}
 
 	told := slices.Concat([]milestone{{text: opening}}, p.lastMessages, p.milestones[omitted:])
@@ -55,7 +55,7 @@ func (w *world) narrate(format string, args ...any) {
 func (w *world) narrateRole(m *simNode, does string) {
 	r := m.raft()
 	term, _ := r.TermAt(r.LastIndex())
-	w.narrate("%v %s in term %d; its log ends with entry %d of term %d", m.id, does, r.Term(), r.LastIndex(), term)
+	w.narrate("%v %s in term %d; its log ends at entry %d of term %d", m.id, does, r.Term(), r.LastIndex(), term)
 }
 
 // narrateCommit keeps only the last commit of each leader.
@@ -104,7 +104,7 @@ func arrivalOf(m raft.Message) string {
 	case m.Type == raft.MsgVoteReply && !m.Reject:
 		what = "a vote"
 	}
-	return fmt.Sprintf("%v gets %s from %v (term %d)", m.To, what, m.From, m.Term)
+	return fmt.Sprintf("%v receives %s from %v (term %d)", m.To, what, m.From, m.Term)
 }
 
 // faultSentences lacks the faults that only end a process or plan further faults, because the story has their effects.
@@ -120,28 +120,28 @@ var faultSentences = map[FaultKind]string{
 	Lossy:      "{n}% of all messages are lost for {time}",
 	Stop:       "{node} begins a graceful shutdown",
 	Pause:      "{node} is paused for {time}",
-	Drift:      "a tick of {node}'s clock takes {n}% of its time",
-	Jump:       "the clock of {node} jumps forward by {n} ticks",
-	SlowSync:   "each fsync of {node} takes {n} ms longer",
-	StuckSync:  "the fsyncs of {node} hang for {time}",
-	Full:       "the disk of {node} is full",
-	SyncFails:  "the next fsync of {node} will fail",
-	Flip:       "a bit flips on the disk of {node}",
-	Restore:    "the disk of {node} is copied for a later restart",
-	LoseLog:    "the log of {node} is deleted",
+	Drift:      "{node}'s clock ticks take {n}% of their normal time",
+	Jump:       "{node}'s clock jumps forward by {n} ticks",
+	SlowSync:   "each fsync on {node} takes {n} ms longer",
+	StuckSync:  "fsyncs on {node} hang for {time}",
+	Full:       "{node}'s disk is full",
+	SyncFails:  "the next fsync on {node} will fail",
+	Flip:       "a bit flips on {node}'s disk",
+	Restore:    "{node}'s disk is copied for a later restart",
+	LoseLog:    "{node}'s log is deleted",
 	Wipe:       "{node} loses its disk",
-	Add:        "a new node is to be added",
-	Remove:     "{node} is to be removed",
-	Churn:      "leaders are asked for membership changes for {time}",
+	Add:        "adding a new node is requested",
+	Remove:     "removing {node} is requested",
+	Churn:      "membership churn runs for {time}",
 	Transfer:   "a leadership transfer is requested",
-	Snapshot:   "{node} is asked for a snapshot",
-	Stray:      "{node} gets messages from another cluster",
+	Snapshot:   "a snapshot is requested on {node}",
+	Stray:      "{node} receives messages from another cluster",
 	Delay:      "messages of one type take longer than an election timeout, for {time}",
 	Rest:       "the clients pause for {time}",
 	Sleep:      "all machines are suspended",
 	Move:       "{node} moves to another address",
-	Release:    "{node} gets another release of raftd",
-	SmallDisk:  "the disk of {node} has only {n} kB left",
+	Release:    "{node} switches to another raftd release",
+	SmallDisk:  "{node}'s disk has only {n} kB left",
 	Rot:        "the next snapshot that {node} sends will be unreadable",
 }
 

@@ -74,7 +74,7 @@ var membershipViolations = []violation{
 			w.checkCampaign(other)
 		})
 	})},
-	{"a leader does not step down although it knows that it was removed", "members", "still leads", duringRun(func(w *world, m *simNode) {
+	{"a leader does not step down although it knows that it was removed", "members", "is still the leader", duringRun(func(w *world, m *simNode) {
 		removeFromOwnConfiguration(m)
 		m.leadsUntil = 1
 		w.checkLeaderIsMember(m)
@@ -201,7 +201,7 @@ var diskViolations = []violation{
 			w.laterWhen(0, func() bool { return m.fs.cutAt == 0 }, func() { m.logModel.durable.hard.Term++ })
 		})
 	}},
-	{"a node treats an entry as durable, although its disk lacks the entry", "disk", "as durable", func(w *world) {
+	{"a node treats an entry as durable, although its disk lacks the entry", "disk", "durable, but on disk", func(w *world) {
 		w.later(300*time.Millisecond, func() {
 			on := &w.members[0].logModel.durable
 			on.terms = on.terms[:len(on.terms)-1]

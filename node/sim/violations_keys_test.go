@@ -45,7 +45,7 @@ var keyViolations = []violation{
 	{"a key outlives its time", "expiry", "still exists", tickAfter(func(_ *world, key string) lifetime {
 		return lifetime{key: key, ttl: time.Second, counted: time.Second}
 	})},
-	{"a leader does not tell the time within one term", "expiry", "has not told the time", duringRun(func(w *world, m *simNode) {
+	{"a leader does not tell the time within one term", "expiry", "has not advanced the expiry clock", duringRun(func(w *world, m *simNode) {
 		var quiet quietLooks
 		for range quietLooksMax + 1 {
 			w.checkQuietLook(m, &quiet, m.term)

@@ -124,7 +124,7 @@ func (c *watcher) check(text []byte) {
 		Changes              []change
 	}
 	if err := json.Unmarshal(text, &line); err != nil || line.Index > w.ledger.last() {
-		w.fail("watch", "%v sent a line that is no JSON, or is about an entry that no node has applied: %.200s", c.node.id, text)
+		w.fail("watch", "%v sent a line that is not JSON, or refers to an entry that no node has applied: %.200s", c.node.id, text)
 		return
 	}
 	if line.Index < c.at || line.Index == c.at && line.Type == "change" || line.Index < c.floor && line.Type != "change" {
@@ -135,7 +135,7 @@ func (c *watcher) check(text []byte) {
 	case "reset":
 		w.mark("watch-reset-" + line.Reason)
 		if c.state != nil {
-			w.fail("watch", "%v has begun a state anew before it was complete", c.node.id)
+			w.fail("watch", "%v restarted a state before completing it", c.node.id)
 		}
 		if line.Reason == "other_cluster" {
 			w.fail("watch", "%v does not know the cursor of entry %d", c.node.id, c.cursor.Index)

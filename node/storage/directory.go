@@ -44,7 +44,7 @@ func Open(dir string, founding Founding) (*Directory, error) {
 	if errors.Is(err, wal.ErrNotExist) {
 		joins := len(founding.Members) == 0
 		if !ok && !joins {
-			return nil, fmt.Errorf("storage: to found a cluster, Founding.Members must be sorted by id and include this node, %v; "+
+			return nil, fmt.Errorf("storage: to bootstrap a cluster, Founding.Members must be sorted by id and include this node, %v; "+
 				"to join a running cluster, leave Members empty", founding.ID)
 		}
 		if joins {

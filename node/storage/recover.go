@@ -114,7 +114,7 @@ func continueAt(log *wal.Log, store *snapshot.Store, machine Renumberer, next ra
 	machine.SkipTo(index)
 	first := raft.Snapshot{Index: index, Term: next.Term, Configuration: members, ConfigurationIndex: index}
 	if err := store.Take(first, machine.Freeze()); err != nil {
-		return fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
+		return fmt.Errorf("%w; fix the cause, and run raftd recover again", err)
 	}
 
 	if err := log.Reset(first.Index, first.Term); err != nil {
@@ -139,7 +139,7 @@ func levelOf(entries []raft.Entry, machine StateMachine) (level format.Level) {
 func entriesAfter(s raft.Snapshot, found wal.Recovered) (entries []raft.Entry, reset bool, err error) {
 	if s.Index < found.Base.Index {
 		return nil, false, fmt.Errorf("the log begins after entry %d, but the latest snapshot ends at entry %d: "+
-			"the data between them is lost; recover from the directory of another node, or restore a backup with raftd restore", found.Base.Index, s.Index)
+			"the data between them is lost; recover from another node's directory, or restore a backup with raftd restore", found.Base.Index, s.Index)
 	}
 
 	n := int(s.Index - found.Base.Index)

@@ -17,11 +17,11 @@ import (
 
 var (
 	ErrNotEmpty    = errors.New("the directory is not empty; restore into a new directory")
-	ErrNeverJoined = errors.New("this node never joined a cluster, so its directory contains no data to recover; use the directory of another node, or restore a backup with raftd restore")
+	ErrNeverJoined = errors.New("this node never joined a cluster, so it has no data to recover; use another node's directory, or restore a backup with raftd restore")
 	// ErrExcluded means that another member has refused the data directory as an older copy, so it lacks acknowledged writes or votes.
 	ErrExcluded = errors.New("the cluster has excluded this data directory")
 
-	errUnfinishedRecover = errors.New("raftd recover was interrupted, so this node would give versions a second time; run raftd recover again")
+	errUnfinishedRecover = errors.New("raftd recover was interrupted, so this node would reuse versions; run raftd recover again")
 )
 
 // StateMachine lets Restore and Recover check the data before they change the directory. They load all data into an empty
@@ -39,7 +39,7 @@ func load(machine StateMachine, s raft.Snapshot, state io.Reader) error {
 		return err
 	}
 	if at := machine.Applied(); at != s.Index {
-		return fmt.Errorf("the header of the snapshot says that it ends at entry %d, but its state ends at entry %d", s.Index, at)
+		return fmt.Errorf("the snapshot's header says it ends at entry %d, but its state ends at entry %d", s.Index, at)
 	}
 	return nil
 }

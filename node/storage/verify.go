@@ -36,10 +36,10 @@ func Verify(fsys vfs.FS, dir string, w io.Writer) error {
 		return err
 	}
 	if lineage.IsReplaced(refusal) {
-		fmt.Fprintf(w, "excluded     the cluster of this directory was replaced, so recover from a member of the new one; reason: %s\n", refusal)
+		fmt.Fprintf(w, "excluded     this directory's cluster was replaced, so recover from a member of the new one; reason: %s\n", refusal)
 	} else if refusal != "" {
 		fmt.Fprintf(w, "excluded     the cluster refuses this directory as an older copy, so recover from another member; reason: %s\n", refusal)
 	}
-	_, err = fmt.Fprintf(w, "last entry   %d, of term %d\ncomplete     no durable data of the log is damaged or missing\n", last.Index, last.Term)
+	_, err = fmt.Fprintf(w, "last entry   %d, of term %d\ncomplete     no durable log data is damaged or missing\n", last.Index, last.Term)
 	return err
 }

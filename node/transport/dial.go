@@ -58,7 +58,7 @@ func refusal(response *http.Response) *refusedError {
 		text = []byte(body.Message)
 	}
 	if response.StatusCode == http.StatusBadRequest && strings.Contains(string(text), "HTTP request to an HTTPS server") { // from net/http
-		text = []byte("the peer requires TLS, and this node does not use it: to switch TLS on in a running cluster, start the nodes with --tls-optional first")
+		text = []byte("the peer requires TLS, but this node does not use it: to enable TLS in a running cluster, start the nodes with --tls-optional first")
 	}
 	cluster, _ := strconv.ParseUint(response.Header.Get(headerCluster), 16, 64) // zero without the header
 	return &refusedError{status: response.StatusCode, reason: strings.TrimSpace(string(text[:min(len(text), 512)])), cluster: raft.ClusterID(cluster)}
@@ -122,7 +122,7 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 		return nil, err
 	}
 	if err := t.node.Announceable(); err != nil {
-		return nil, errors.Join(fmt.Errorf("transport: this node must first write the id of its start: %w", err), conn.Close())
+		return nil, errors.Join(fmt.Errorf("transport: this node must first save its start ID: %w", err), conn.Close())
 	}
 	setUserTimeout(conn, userTimeout)
 	return conn, nil

@@ -24,7 +24,7 @@ const headerFounders = "Raftlab-Founders"
 // statusFoundedApart refuses a peer with errFoundedApart.
 const statusFoundedApart = http.StatusUnprocessableEntity
 
-var errFoundedApart = errors.New("the nodes were founded with different members, so each group could elect its own leader; " +
+var errFoundedApart = errors.New("the nodes were bootstrapped with different members, so each group could elect its own leader; " +
 	"to add a node, delete its data directory, open it without Founding.Members, and call ChangeMembership at a member")
 
 // founders returns the value of headerFounders.

@@ -69,7 +69,7 @@ func (e *tooOldError) Error() string {
 		return fmt.Sprintf("node %v has format level %d, but this raftd works only with the previous release (level %d) and later ones: "+
 			"upgrade one release at a time", e.id, e.has, format.Previous)
 	}
-	return fmt.Sprintf("node %v understands format level %d, but the log of this cluster needs level %d: install a newer raftd there", e.id, e.has, e.needs)
+	return fmt.Sprintf("node %v supports format level %d, but this cluster's log needs level %d: upgrade raftd there", e.id, e.has, e.needs)
 }
 
 func (t *Transport) checkLevel(id raft.ID, has format.Level) error {

@@ -108,7 +108,7 @@ func (t *Transport) accept(r *http.Request) (in *inbound, status int, reason str
 // a refusal.
 func (t *Transport) identify(r *http.Request, in *inbound) (status int, reason string) {
 	if r.Header.Get("Origin") != "" { // browsers add this header to each POST, so a web page cannot send a snapshot
-		return http.StatusForbidden, "transport: only nodes may use this route, but the request has the header Origin of a web page"
+		return http.StatusForbidden, "transport: only nodes may use this route, but the request has a browser's Origin header"
 	}
 	if len(in.address) > 1024 {
 		return http.StatusBadRequest, fmt.Sprintf("transport: header %s is longer than 1024 bytes", headerAddress)

@@ -21,7 +21,7 @@ type receiving struct {
 	done   chan struct{}
 }
 
-var errSuperseded = errors.New("transport: the transfer was cancelled, because a newer transfer of a snapshot to this node has begun")
+var errSuperseded = errors.New("transport: the snapshot transfer was superseded by a newer one")
 
 // ServeSnapshot passes a received snapshot to the node, and answers when the node has stored the snapshot durably.
 func (t *Transport) ServeSnapshot(w http.ResponseWriter, r *http.Request) {

@@ -162,7 +162,7 @@ func (t *Transport) snapshotAnswer(conn net.Conn, request *http.Request) error {
 	for {
 		response, err := http.ReadResponse(replies, request)
 		if err != nil {
-			return fmt.Errorf("read the answer of the peer: %w", err)
+			return fmt.Errorf("read the peer's response: %w", err)
 		}
 		if response.StatusCode == http.StatusProcessing || response.StatusCode == http.StatusContinue {
 			continue

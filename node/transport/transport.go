@@ -186,7 +186,7 @@ func Listen(c Config) (*Transport, error) {
 
 	t := New(c)
 	if !c.Open && len(t.acceptedTokens()) == 0 && !listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
-		err := fmt.Errorf("transport: %s is beyond loopback, so set Config.Token; or set Config.Open, which lets every program that reaches the port change the data", c.Address)
+		err := fmt.Errorf("transport: %s is not a loopback address, so set Config.Token, or set Config.Open to let anyone who can reach the port change the data", c.Address)
 		return nil, errors.Join(err, listener.Close(), t.Close())
 	}
 

@@ -95,7 +95,7 @@ func TestRemovedNodeLearnsOfItsRemoval(t *testing.T) {
 	if a.peer(2).Connected || !a.peer(3).Connected {
 		t.Errorf("connected to n2: %t, want false; connected to n3: %t, want true", a.peer(2).Connected, a.peer(3).Connected)
 	}
-	says := "node n1 was removed from this cluster and cannot return with the same id"
+	says := "node n1 was removed from this cluster and cannot rejoin with the same id"
 	if n, m := a.log.count(says), b.log.count(says); n != 1 || m != 1 {
 		t.Errorf("n1 logged its removal %d times, and n2 logged the removal of n1 %d times; want one log message at each node", n, m)
 	}
@@ -114,7 +114,7 @@ func TestEachFieldOfAHandshakeIsChecked(t *testing.T) {
 		{headerFrom, "", 400, headerFrom}, {headerFrom, "zz", 400, headerFrom}, {headerFrom, "0", 400, headerFrom},
 		{headerTo, "12345678123456781", 400, headerTo}, {headerCluster, "0", 400, headerCluster},
 		{headerAddress, strings.Repeat("a", 2000), 400, headerAddress},
-		{headerTo, "3", 409, "this is node n2, not n3"}, {headerFrom, "2", 409, "two processes use the same data"},
+		{headerTo, "3", 409, "this is node n2, not n3"}, {headerFrom, "2", 409, "two processes are using the same data"},
 		{headerCluster, "bad", 409, "not in 0000000000000bad"},
 		{headerFrom, "9", 410, "node n9 was removed"},
 		{format.Header, "5", 409, "upgrade one release at a time"}, {format.Header, "", 409, "has format level 1"},

@@ -19,9 +19,9 @@ func (o *options) checkAccess(port *net.TCPAddr) error {
 		return nil
 	}
 
-	const advice = "set --token-file; or add --open (RAFTD_OPEN=true), which lets every program that reaches the port read and write all data"
+	const advice = "set --token-file, or pass --open (RAFTD_OPEN=true) to let anyone who can reach the port read and write all data"
 	if !port.IP.IsLoopback() {
-		return misused("this node listens on %s, beyond loopback, but has no token: %s", o.listen, advice)
+		return misused("this node listens on %s, a non-loopback address, but has no token: %s", o.listen, advice)
 	}
 
 	guarded, err := lineage.IsGuarded(vfs.OS{}, filepath.Join(o.data, wal.SnapshotDir))
@@ -29,7 +29,7 @@ func (o *options) checkAccess(port *net.TCPAddr) error {
 	case err != nil:
 		return fmt.Errorf("data directory %s: %w", o.data, err)
 	case guarded:
-		return misused("the data in %s was served with a token, but this node has none: %s", o.data, advice)
+		return misused("the data in %s was previously served with a token, but this node has none: %s", o.data, advice)
 	}
 	return nil
 }

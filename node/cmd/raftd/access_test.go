@@ -61,7 +61,7 @@ func TestDataThatHadATokenIsNotServedWithoutOne(t *testing.T) {
 
 	// A node that passes the check of its access ends too, because no profiles can be served at the port that it has taken itself.
 	refuses := func(data string) {
-		launch(t, m.address, data, "--pprof", m.address).awaitFailure("was served with a token")
+		launch(t, m.address, data, "--pprof", m.address).awaitFailure("was previously served with a token")
 	}
 
 	mustRun("backup", "--from", m.address, "--out", backup, "--token", "secret")
@@ -94,13 +94,13 @@ func TestAVariableThatTheNodeCannotUseStopsItsStart(t *testing.T) {
 	for _, c := range []struct{ variables, args, says string }{
 		{"RAFTD_TOKEN=", "", "RAFTD_TOKEN is empty"},
 		{"RAFTD_TOKEN_FILE=", "", "RAFTD_TOKEN_FILE is empty"},
-		{"RAFTD_TOKEN=a RAFTD_TOKEN_FILE=b", "", "exclude each other"},
+		{"RAFTD_TOKEN=a RAFTD_TOKEN_FILE=b", "", "are mutually exclusive"},
 		{"RAFTD_TOKEN=a", "--open", "remove --open"},
 		{"RAFTD_OPEN=true", "--token a", "remove --open"},
 		{"RAFTD_OPEN=yes", "", "must be true or false"},
 		{"RAFTD_TLS_CA=ca", "", "RAFTD_TLS_CA"},
-		{"RAFTD_RIGHTS_FILE=a", "", "use the flag --rights-file"},
-		{"RAFTD_JOIN=a:1", "", "use the flag --join"},
+		{"RAFTD_RIGHTS_FILE=a", "", "use --rights-file"},
+		{"RAFTD_JOIN=a:1", "", "use --join"},
 		{"RAFTD_NODES=a:1", "", "add --join"},
 	} {
 		t.Run(c.variables, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestANodeOnAllInterfacesWithoutATokenEndsAndCreatesNoFile(t *testing.T) {
 	address, data := freeAddress(t), filepath.Join(t.TempDir(), "new")
 	_, port, _ := net.SplitHostPort(address)
 
-	launch(t, ":"+port, data, "--advertise", address).awaitFailure("beyond loopback")
+	launch(t, ":"+port, data, "--advertise", address).awaitFailure("a non-loopback address")
 	_, err := os.Stat(data)
 	if err == nil {
 		t.Error("the node has created its data directory")

@@ -19,7 +19,7 @@ import (
 
 // backup executes raftd backup, which saves all data of a running cluster to a file.
 func backup(s *session) error {
-	out := s.flags.String("out", "", "`file` to create, or a pipe; - is the standard output")
+	out := s.flags.String("out", "", "`file` or pipe to write the backup to; - for stdout")
 	overwrite := s.flags.Bool("overwrite", false, "replace the file if it exists")
 	s.spellsNodes("from")
 	s.timeout = time.Hour
@@ -28,7 +28,7 @@ func backup(s *session) error {
 	s.flags.Lookup("nodes").DefValue, s.flags.Lookup("from").DefValue = "", ""
 	s.prepare = func() error {
 		if !s.isGiven("nodes") && !s.isGiven("from") {
-			return misused("raftd backup needs --nodes")
+			return misused("raftd backup requires --nodes")
 		}
 		return required(s.flags, "out")
 	}
@@ -42,7 +42,7 @@ func (s *session) saveBackup(ctx context.Context, out string, overwrite bool) er
 	}
 	report, remains := s.stdout, "nothing was saved"
 	if to.isStream() {
-		report, remains = s.stderr, "discard what was written"
+		report, remains = s.stderr, "discard the partial output"
 	}
 	if to.receives(report) {
 		report = io.Discard
@@ -64,9 +64,9 @@ func (s *session) saveBackup(ctx context.Context, out string, overwrite bool) er
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("backup: %w; %s; in a container, use docker compose exec -T with --out - >FILE", err, remains)
 	case errors.Is(err, storage.ErrExists):
-		return fmt.Errorf("backup: %w; choose another --out, or replace it with --overwrite", err)
+		return fmt.Errorf("backup: %w; choose another --out, or pass --overwrite", err)
 	case errors.Is(err, snapshot.ErrDamaged):
-		return fmt.Errorf("backup: the reply of %s is not a complete backup: %w; %s, try again", host, err, remains)
+		return fmt.Errorf("backup: the response from %s is not a complete backup: %w; %s, try again", host, err, remains)
 	case err != nil:
 		return fmt.Errorf("backup: %w; %s", err, remains)
 	}
@@ -78,7 +78,7 @@ func (s *session) saveBackup(ctx context.Context, out string, overwrite bool) er
 func required(flags *flag.FlagSet, names ...string) error {
 	for _, name := range names {
 		if flags.Lookup(name).Value.String() == "" {
-			return misused("%s needs --%s", flags.Name(), name)
+			return misused("%s requires --%s", flags.Name(), name)
 		}
 	}
 	return nil
@@ -88,8 +88,8 @@ func required(flags *flag.FlagSet, names ...string) error {
 type founder struct{ data, advertise string }
 
 func (f *founder) flags(flags *flag.FlagSet) {
-	flags.StringVar(&f.data, "data", "", "data `directory` of the node")
-	flags.StringVar(&f.advertise, "advertise", "", "`host:port` at which other nodes reach the node")
+	flags.StringVar(&f.data, "data", "", "the node's data `directory`")
+	flags.StringVar(&f.advertise, "advertise", "", "`host:port` that peers use to reach the node")
 }
 
 func (f *founder) check(flags *flag.FlagSet) error {
@@ -103,15 +103,15 @@ func (f *founder) check(flags *flag.FlagSet) error {
 }
 
 func (f *founder) next(stdout io.Writer) {
-	fmt.Fprintf(stdout, "next      start this node:        raftd --data %s --advertise %s --join %[2]s, with its other flags; --bootstrap has no effect on this data\n", f.data, f.advertise)
+	fmt.Fprintf(stdout, "next      start this node:        raftd --data %s --advertise %s --join %[2]s, plus its usual flags; --bootstrap is ignored for this data\n", f.data, f.advertise)
 	fmt.Fprintf(stdout, "          then add other nodes:   each with an empty --data directory and --join %s\n", f.advertise)
 }
 
 // restore executes raftd restore, which creates a cluster of one node from a backup.
 func restore(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd restore", flag.ContinueOnError)
-	in := flags.String("in", "", "`file` that raftd backup has saved, perhaps compressed with gzip; - is the standard input")
-	verify := flags.Bool("verify", false, "only check that the backup can be restored, and write nothing; needs no --data and no --advertise")
+	in := flags.String("in", "", "backup `file` from raftd backup, optionally gzipped; - for stdin")
+	verify := flags.Bool("verify", false, "check that the backup is restorable without writing anything; --data and --advertise aren't needed")
 	var to founder
 	to.flags(flags)
 	if err := parseCommand(flags, args, stdout, stderr); err != nil {
@@ -170,7 +170,7 @@ func recoverCluster(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd recover", flag.ContinueOnError)
 	var of founder
 	of.flags(flags)
-	older := flags.Bool("accept-older-copy", false, "recover from a directory that the cluster has excluded as an older copy: the acknowledged writes that it lacks are lost")
+	older := flags.Bool("accept-older-copy", false, "recover from a directory that the cluster excluded as an older copy, losing any acknowledged writes it lacks")
 	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
@@ -181,22 +181,22 @@ func recoverCluster(args []string, stdout, stderr io.Writer) error {
 	r, err := storage.Recover(vfs.OS{}, of.data, of.advertise, raft.ClusterID(randomID()), store, *older)
 	switch {
 	case errors.Is(err, wal.ErrCorrupt):
-		return fmt.Errorf("recover: %s is damaged; recover from the directory of another node, or restore a backup with raftd restore: %w", of.data, err)
+		return fmt.Errorf("recover: %s is damaged; recover from another node's directory, or restore a backup with raftd restore: %w", of.data, err)
 	case errors.Is(err, storage.ErrExcluded):
-		return fmt.Errorf("recover: %s: %w; use the directory of another member; only if none remains, restore a backup with raftd restore, or add --accept-older-copy and lose writes", of.data, err)
+		return fmt.Errorf("recover: %s: %w; use another member's directory; if none is left, restore a backup with raftd restore, or pass --accept-older-copy and lose writes", of.data, err)
 	case err != nil:
 		return fmt.Errorf("recover: %s: %w", of.data, err)
 	}
 	fmt.Fprintf(stdout, "kept      %d keys, all entries up to entry %d of term %d\n", store.Len(), r.Last.Index, r.Last.Term)
-	fmt.Fprintln(stdout, "missing   acknowledged writes, if only the lost nodes had them")
-	fmt.Fprintln(stdout, "unknown   unacknowledged writes: some of them may have taken effect")
+	fmt.Fprintln(stdout, "missing   any acknowledged writes that only the lost nodes had")
+	fmt.Fprintln(stdout, "unknown   some unacknowledged writes may have taken effect")
 	if r.Committed > 0 {
 		fmt.Fprintf(stdout, "complete  no write up to entry %d is missing\n", r.Committed)
 	}
 	fmt.Fprintf(stdout, "cluster   %v, a new cluster that replaces %v\n", r.Cluster, r.OldCluster)
 	for _, m := range r.Old.Members {
 		if m.ID != r.ID {
-			fmt.Fprintf(stdout, "member    %s of the old cluster: never start it again with its old data\n", m.Address)
+			fmt.Fprintf(stdout, "member    %s of the old cluster: never restart it with its old data\n", m.Address)
 		}
 	}
 	of.next(stdout)

@@ -18,10 +18,10 @@ import (
 	"raftlab/raft"
 )
 
-const withoutTerminal = "add -T to docker compose exec or run, and leave out -t with docker, kubectl or ssh"
+const withoutTerminal = "add -T to docker compose exec or run, and omit -t with docker, kubectl or ssh"
 
 // errTerminal refuses a terminal, which changes line ends and mixes messages into the data.
-var errTerminal = errors.New("a terminal would damage the backup, so use a file or a pipe: " + withoutTerminal)
+var errTerminal = errors.New("a terminal would corrupt the backup, so use a file or a pipe: " + withoutTerminal)
 
 // destination is where raftd backup writes. Only a regular file is ever replaced. A link is followed, and everything else is a stream.
 type destination struct {
@@ -44,11 +44,11 @@ func destinationOf(name string, stdout io.Writer) (destination, error) {
 	case isFileOf(stdout, info): // such as /dev/stdout
 		return destination{stdout: stdout}, nil
 	case info.IsDir():
-		return destination{}, fmt.Errorf("--out %s is a directory; add the name of a file", name)
+		return destination{}, fmt.Errorf("--out %s is a directory; add a file name", name)
 	case info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0:
 		return destination{path: name, special: true}, nil
 	case !info.Mode().IsRegular():
-		return destination{}, fmt.Errorf("--out %s is a disk or a socket; name a file or a pipe, or - for the standard output", name)
+		return destination{}, fmt.Errorf("--out %s is a block device or a socket; use a file, a pipe, or - for stdout", name)
 	}
 	for { // ends, because os.Stat has found no loop of links; the last target need not exist
 		target, err := os.Readlink(name)
@@ -90,7 +90,7 @@ func (d destination) save(ctx context.Context, overwrite bool, from io.Reader) (
 	case err := <-done:
 		return s, int64(size), err
 	case <-ctx.Done():
-		return raft.Snapshot{}, 0, errors.New("--timeout is over: the node is too slow, or no program reads from --out")
+		return raft.Snapshot{}, 0, errors.New("--timeout expired: the node is too slow, or nothing is reading from --out")
 	}
 }
 
@@ -152,7 +152,7 @@ func openBackup(name string) (_ io.ReadCloser, err error) {
 
 	content := bufio.NewReader(file)
 	if _, err := content.Peek(1); err == io.EOF && name == "-" {
-		return nil, errors.New("the standard input is empty; check the command that should write the backup into it")
+		return nil, errors.New("stdin is empty; check the command that pipes the backup in")
 	}
 	backup, err := unpacked(content)
 	if err != nil {
@@ -170,7 +170,7 @@ func unpacked(from *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	if bytes.HasPrefix(head, []byte(messagePrefix)) { // a terminal has sent the refusal into the file, where the user has not seen it
-		return nil, errors.New("the file begins with a message of raftd instead of a backup; read it, and back up again without a terminal: " + withoutTerminal)
+		return nil, errors.New("the file starts with a raftd message instead of a backup; read it, then back up again without a terminal: " + withoutTerminal)
 	}
 	for magic, command := range packers {
 		if bytes.HasPrefix(head, []byte(magic)) {

@@ -29,7 +29,7 @@ func TestABackupGoesThroughPipesAndGzip(t *testing.T) {
 		{packed.Bytes(), "restored  1 keys"},
 		{packed.Bytes()[:packed.Len()-3], "unexpected EOF"},
 		{[]byte("BZh91AY&SY"), "bzip2 -dc FILE | raftd restore --in -"},
-		{nil, "the standard input is empty"},
+		{nil, "stdin is empty"},
 	} {
 		load := exec.Command(program, "restore", "--in", "-", "--data", filepath.Join(t.TempDir(), "new"), "--advertise", "n1:8000")
 		load.Stdin = bytes.NewReader(c.input)

@@ -58,10 +58,10 @@ func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
 	close(stop)
 	<-stopped
 	address, data := freeAddress(t), filepath.Join(t.TempDir(), "new")
-	if out := mustRun(t, "restore", "--in", file, "--data", data, "--advertise", address); !strings.Contains(out, "--join "+address+", with its other flags; --bootstrap has no effect on this data") {
+	if out := mustRun(t, "restore", "--in", file, "--data", data, "--advertise", address); !strings.Contains(out, "--join "+address+", plus its usual flags; --bootstrap is ignored for this data") {
 		t.Errorf("raftd restore does not say that the node must start with only its own address in --join:\n%s", out)
 	}
-	if out, err := command(t, "--listen", address, "--data", data, "--join", nodes[0].address); err == nil || !strings.Contains(out, "To keep the data in "+data+", name only nodes of cluster") {
+	if out, err := command(t, "--listen", address, "--data", data, "--join", nodes[0].address); err == nil || !strings.Contains(out, "To keep the data in "+data+", list only nodes of cluster") {
 		t.Errorf("with a node of the old cluster in --join, raftd exited with %v and printed %s, want an error that says when to delete the directory", err, out)
 	}
 	restored := start(t, address, data, "--join", address, "--bootstrap")
@@ -144,7 +144,7 @@ func TestABackupOfAClusterWithTLSNeedsItsCAAndToken(t *testing.T) {
 	mustRun(t, "backup", "--from", url, "--out", "x", "--tls-ca", ca.File("ca"), "--token", "open-sesame")
 	mustRun(t, append([]string{"backup", "--from", url, "--out", "x"}, secure...)...) // raftd backup accepts the same TLS flags as a node
 	for says, args := range map[string][]string{
-		"name the CA of the cluster with --tls-ca": {"--from", url},
+		"pass the cluster's CA with --tls-ca": {"--from", url},
 		"use https://":     {"--from", strings.Replace(url, "https", "http", 1)},
 		"set --token-file": {"--from", url, "--tls-ca", ca.File("ca")},
 	} {
@@ -230,18 +230,18 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		code int
 		says string
 	}{
-		"no --from":                         {[]string{"backup", "--out", "x"}, 64, "raftd backup needs --nodes"},
-		"no --out":                          {[]string{"backup", "--from", "n1:8000"}, 64, "raftd backup needs --out"},
-		"unknown flag":                      {[]string{"backup", "--to", "x"}, 64, "flag not known: --to"},
-		"a URL that is not HTTP":            {[]string{"backup", "--from", "ftp://n1:8000", "--out", "x"}, 64, "must be like http://n1:8000"},
-		"a URL of a key":                    {[]string{"backup", "--from", running.address + "/k", "--out", "x"}, 64, "must be like http://n1:8000"},
+		"no --from":                         {[]string{"backup", "--out", "x"}, 64, "raftd backup requires --nodes"},
+		"no --out":                          {[]string{"backup", "--from", "n1:8000"}, 64, "raftd backup requires --out"},
+		"unknown flag":                      {[]string{"backup", "--to", "x"}, 64, "unknown flag: --to"},
+		"a URL that is not HTTP":            {[]string{"backup", "--from", "ftp://n1:8000", "--out", "x"}, 64, "must look like http://n1:8000"},
+		"a URL of a key":                    {[]string{"backup", "--from", running.address + "/k", "--out", "x"}, 64, "must look like http://n1:8000"},
 		"no node at --from":                 {[]string{"backup", "--from", "127.0.0.1:1", "--out", "x"}, 1, "connection refused"},
 		"another program":                   {[]string{"backup", "--from", another.URL, "--out", "x"}, 1, "is not raftd"},
 		"no token":                          {[]string{"backup", "--from", running.address, "--out", "x"}, 1, "set --token-file"},
-		"a wrong token":                     {[]string{"backup", "--from", running.address, "--token", "open-barley", "--out", "x"}, 1, "the node refused this token"},
+		"a wrong token":                     {[]string{"backup", "--from", running.address, "--token", "open-barley", "--out", "x"}, 1, "the node rejected this token"},
 		"no TLS":                            {[]string{"backup", "--from", "https://" + running.address, "--out", "x"}, 1, "use http://"},
-		"backup to a directory":             {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", dir, "--overwrite"}, 1, "is a directory; add the name of a file"},
-		"the file exists":                   {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("good")}, 1, "replace it with --overwrite"},
+		"backup to a directory":             {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", dir, "--overwrite"}, 1, "is a directory; add a file name"},
+		"the file exists":                   {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("good")}, 1, "or pass --overwrite"},
 		"no directory for --out":            {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("no/x")}, 1, "no such file or directory"},
 		"no --in":                           {with("restore"), 64, "raftd restore needs --in"},
 		"no such backup":                    {with("restore", "--in", file("nothing")), 1, "no such file or directory"},
@@ -250,13 +250,13 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		"an empty file":                     {with("restore", "--in", file("empty")), 1, "is not a complete backup"},
 		"restore into a used directory":     {[]string{"restore", "--in", file("good"), "--data", running.data, "--advertise", "n1:8000"}, 1, "restore into a new directory"},
 		"address without a host":            {[]string{"restore", "--in", file("good"), "--data", data, "--advertise", "0.0.0.0:8000"}, 64, "--advertise"},
-		"no --advertise":                    {[]string{"recover", "--data", data}, 64, "raftd recover needs --advertise"},
+		"no --advertise":                    {[]string{"recover", "--data", data}, 64, "raftd recover requires --advertise"},
 		"recover a missing directory":       {with("recover"), 1, "no log in this directory"},
 		"recover a running node":            {[]string{"recover", "--data", running.data, "--advertise", "n1:8000"}, 1, "in use by another process; stop it"},
-		"recover a directory without a log": {[]string{"recover", "--data", dir, "--advertise", "n1:8000"}, 1, "holds files that are not a log"},
-		"recover a damaged log":             {[]string{"recover", "--data", damaged, "--advertise", "n1:8000"}, 1, "is damaged; recover from the directory of another node"},
-		"recover an older copy":             {[]string{"recover", "--data", excluded, "--advertise", "n1:8000"}, 1, "it lacks entry 99; use the directory of another member"},
-		"recover without --data":            {[]string{"recover", "--advertise", "n1:8000"}, 64, "raftd recover needs --data"},
+		"recover a directory without a log": {[]string{"recover", "--data", dir, "--advertise", "n1:8000"}, 1, "contains files that are not a log"},
+		"recover a damaged log":             {[]string{"recover", "--data", damaged, "--advertise", "n1:8000"}, 1, "is damaged; recover from another node's directory"},
+		"recover an older copy":             {[]string{"recover", "--data", excluded, "--advertise", "n1:8000"}, 1, "it lacks entry 99; use another member's directory"},
+		"recover without --data":            {[]string{"recover", "--advertise", "n1:8000"}, 64, "raftd recover requires --data"},
 		"recover with an argument":          {with("recover", "now"), 64, `unexpected argument "now"`},
 	} {
 		t.Run(name, func(t *testing.T) {

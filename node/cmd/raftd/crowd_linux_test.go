@@ -12,7 +12,7 @@ func TestANodeThatWaitsForItsClusterKeepsDescriptorsFromIdleClients(t *testing.T
 	t.Parallel()
 	const files = 256
 	waiting := runWithFiles(t, files, "--join", freeAddress(t))
-	waiting.awaitRefusal("starting", "waits for a member")
+	waiting.awaitRefusal("starting", "waiting for a cluster member")
 	for range files - 30 {
 		conn, err := net.Dial("tcp", waiting.address)
 		if err != nil {
@@ -31,7 +31,7 @@ func TestClientsThatNeverSendTheirBodyDoNotBlockANodeThatWaitsForItsCluster(t *t
 	t.Parallel()
 	const files = 256
 	waiting := runWithFiles(t, files, "--join", freeAddress(t))
-	waiting.awaitRefusal("starting", "waits for a member")
+	waiting.awaitRefusal("starting", "waiting for a cluster member")
 	for range files / 2 {
 		conn, err := net.Dial("tcp", waiting.address)
 		if err != nil {

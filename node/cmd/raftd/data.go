@@ -64,7 +64,7 @@ func getKey(s *session) error {
 		v, err := s.client.Get(ctx, s.operands[0])
 		switch {
 		case errors.Is(err, client.ErrNotFound):
-			return exitError{exitNoKey, fmt.Errorf("the key %q does not exist", s.operands[0])}
+			return exitError{exitNoKey, fmt.Errorf("key %q does not exist", s.operands[0])}
 		case err != nil:
 			return err
 		case s.json:
@@ -80,14 +80,14 @@ func getKey(s *session) error {
 func putKey(s *session) error {
 	s.printsJSON()
 	var v client.Value
-	s.flags.DurationVar(&v.TTL, "ttl", 0, "the key expires after this time (default never)")
-	s.flags.StringVar(&v.ContentType, "content-type", "", "`type` of the value, such as application/json (default text/plain for UTF-8)")
+	s.flags.DurationVar(&v.TTL, "ttl", 0, "expire the key after this long (default never)")
+	s.flags.StringVar(&v.ContentType, "content-type", "", "content `type` of the value, such as application/json (default text/plain for UTF-8)")
 	s.prepare = func() (err error) {
 		if s.isGiven("ttl") && (v.TTL < kv.TTLMin || v.TTL > kv.TTLMax) {
-			return misused("--ttl %v must be from %v to %gh; leave it out for a key that stays", v.TTL, kv.TTLMin, kv.TTLMax.Hours())
+			return misused("--ttl %v must be between %v and %gh; omit it for a permanent key", v.TTL, kv.TTLMin, kv.TTLMax.Hours())
 		}
 		if s.dashes == 1 && len(s.operands) == 1 {
-			return misused("no VALUE follows --, so nothing was done; to store two dashes, use raftd put -- KEY --")
+			return misused("missing VALUE after --, so nothing was done; to store two dashes, use raftd put -- KEY --")
 		}
 		v.Data, err = valueOf(s.operands[1:], s.dashes == 0 || s.dashes == 1, os.Stdin)
 		if v.ContentType == "" && utf8.Valid(v.Data) {
@@ -107,7 +107,7 @@ func putKey(s *session) error {
 // valueOf reads the standard input if the value is missing, or is - and not `literal`, as it is after --. A missing value may be a variable
 // of the shell that is not set, so an empty input is then an error.
 func valueOf(operands []string, literal bool, stdin *os.File) ([]byte, error) {
-	missing := misused("raftd put needs a VALUE, or one on the standard input")
+	missing := misused("raftd put requires a VALUE, as an argument or on stdin")
 	switch {
 	case len(operands) > 0 && (literal || operands[0] != "-"):
 		return []byte(operands[0]), nil
@@ -117,9 +117,9 @@ func valueOf(operands []string, literal bool, stdin *os.File) ([]byte, error) {
 	value, err := io.ReadAll(io.LimitReader(stdin, kv.ValueBytesMax+1))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read the standard input: %w", err)
+		return nil, fmt.Errorf("read stdin: %w", err)
 	case len(value) > kv.ValueBytesMax:
-		return nil, fmt.Errorf("the standard input has more than %d bytes, which is the limit of a value; nothing was done", kv.ValueBytesMax)
+		return nil, fmt.Errorf("stdin exceeds the value size limit of %d bytes; nothing was done", kv.ValueBytesMax)
 	case len(value) == 0 && len(operands) == 0:
 		return nil, missing
 	}
@@ -156,7 +156,7 @@ func watchKeys(s *session) error {
 				s.warn(s.explain(event.Down))
 			case event.Down == nil && !warned.IsZero():
 				warned = time.Time{}
-				fmt.Fprintln(s.stderr, "raftd: the watch is up again")
+				fmt.Fprintln(s.stderr, "raftd: watch reconnected")
 			}
 			err = s.printEvent(event)
 			if errors.Is(err, syscall.EPIPE) {

@@ -13,13 +13,13 @@ import (
 
 func deleteKey(s *session) error {
 	s.printsJSON()
-	prefix := s.flags.Bool("prefix", false, "delete all keys that begin with the operand, as in --prefix app/, and print their number; locks stay")
-	all := s.flags.Bool("all", false, "delete all keys, and print their number; locks stay")
+	prefix := s.flags.Bool("prefix", false, "delete all keys with the given prefix (as in --prefix app/) except locks, and print the count")
+	all := s.flags.Bool("all", false, "delete all keys except locks, and print the count")
 	const synopsis = "KEY, or --prefix PREFIX, or --all"
 	return s.request(synopsis, 0, 1, func(ctx context.Context) error {
 		switch {
 		case *all && (*prefix || len(s.operands) > 0):
-			return misused("--all deletes all keys, so it allows no key and no prefix; nothing was done")
+			return misused("--all deletes all keys, so it takes no key or prefix; nothing was done")
 		case *all:
 			return s.deleteTree(ctx, client.OpDeleteAll())
 		case *prefix && s.prefix() == "":
@@ -27,7 +27,7 @@ func deleteKey(s *session) error {
 		case *prefix:
 			return s.deleteTree(ctx, client.OpDeletePrefix(s.prefix()))
 		case len(s.operands) == 0:
-			return misused("use raftd delete %s", synopsis)
+			return misused("usage: raftd delete %s", synopsis)
 		}
 		return s.deleteOne(ctx, s.operands[0])
 	})
@@ -40,7 +40,7 @@ func (s *session) execute(ctx context.Context, deletion client.Op) (*client.OpRe
 	case err == nil:
 		return &t.Results[0], nil
 	case client.OutcomeOf(err) == client.OK:
-		s.warn(errors.New("the deletion has taken effect, but its first answer was lost, and the cluster no longer has the number of the deleted keys"))
+		s.warn(errors.New("the deletion took effect, but its response was lost and the count of deleted keys is no longer available"))
 		return nil, nil
 	}
 	return nil, err
@@ -53,7 +53,7 @@ func (s *session) deleteOne(ctx context.Context, key string) error {
 	}
 
 	if !result.Existed {
-		err = s.refuseIfTree(ctx, treeNamedBy(key), fmt.Sprintf("the key %q does not exist", key))
+		err = s.refuseIfTree(ctx, treeNamedBy(key), fmt.Sprintf("key %q does not exist", key))
 	}
 	if err != nil || !s.json {
 		return err
@@ -69,14 +69,14 @@ func (s *session) deleteTree(ctx context.Context, deletion client.Op) error {
 
 	tree, isPattern := strings.CutSuffix(s.prefix(), "*")
 	if isPattern && result.Deleted+result.Kept == 0 {
-		err = s.refuseIfTree(ctx, tree, "a prefix is plain text, and no key begins with "+word(s.prefix()))
+		err = s.refuseIfTree(ctx, tree, "prefixes are literal, and no key starts with "+word(s.prefix()))
 	}
 	if err != nil {
 		return err
 	}
 
 	if result.Kept > 0 {
-		s.warn(fmt.Errorf("the keys of locks stay (%d); to break a lock, delete its key by name", result.Kept))
+		s.warn(fmt.Errorf("lock keys were kept (%d); to break a lock, delete its key by name", result.Kept))
 	}
 	if s.json && result.Kept > 0 { // as in the reply of the HTTP API
 		return printJSON(s.stdout, map[string]any{"prefix": s.prefix(), "deleted": result.Deleted, "kept": result.Kept})
@@ -103,9 +103,9 @@ func (s *session) refuseIfTree(ctx context.Context, tree, reason string) error {
 	case keys == 0:
 		return nil
 	case tree == "":
-		return fmt.Errorf("nothing was deleted, because %s; to delete all keys, use --all", reason)
+		return fmt.Errorf("nothing was deleted: %s; to delete all keys, use --all", reason)
 	}
-	return fmt.Errorf("nothing was deleted, because %s; to delete the keys that begin with %s (%d), use --prefix %[2]s", reason, word(tree), keys)
+	return fmt.Errorf("nothing was deleted: %s; to delete the keys that start with %s (%d), use --prefix %[2]s", reason, word(tree), keys)
 }
 
 // countMeant returns the number of keys with a prefix that the user has not named, and may have no right to.

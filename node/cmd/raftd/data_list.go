@@ -13,10 +13,10 @@ import (
 func listKeys(s *session) error {
 	s.printsJSON()
 	count := s.flags.Bool("count", false, "print only the number of keys")
-	delimiter := s.flags.String("delimiter", "", "print one level of a tree: keys that go on after this `text`, such as /, appear as one prefix")
+	delimiter := s.flags.String("delimiter", "", "list one level of a tree: keys that continue past this `text`, such as /, collapse into one prefix")
 	return s.request("PREFIX", 0, 1, func(ctx context.Context) error {
 		if *count && *delimiter != "" {
-			return misused("--count tells the number of keys at all levels, so it allows no --delimiter")
+			return misused("--count counts keys at all levels, so it can't be combined with --delimiter")
 		}
 		err := s.refusePattern(ctx)
 		if err != nil {
@@ -50,7 +50,7 @@ func (s *session) refusePattern(ctx context.Context) error {
 	if err != nil || meant == 0 {
 		return err
 	}
-	return fmt.Errorf("a prefix is plain text, and no key begins with %s; to list the keys that begin with %s (%d), leave out the *", word(s.prefix()), word(tree), meant)
+	return fmt.Errorf("prefixes are literal, and no key starts with %s; to list the keys that start with %s (%d), omit the *", word(s.prefix()), word(tree), meant)
 }
 
 const (

@@ -46,8 +46,8 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "list a/1 --json", stdout: `\{"key":"a/1","version":\d+,"content_type":"text/plain","value":"-5"\}\n`},
 		{line: "delete a/1"},
 		{line: "get a/1", code: exitNoKey, stderr: "does not exist"},
-		{line: "put a/1", code: exitUsage, stderr: "needs a VALUE"},
-		{line: "put a/1 -", stdin: strings.Repeat("x", 1<<20+1), code: exitFailure, stderr: "limit of a value"},
+		{line: "put a/1", code: exitUsage, stderr: "requires a VALUE"},
+		{line: "put a/1 -", stdin: strings.Repeat("x", 1<<20+1), code: exitFailure, stderr: "value size limit"},
 		{line: "put a/1 x --ttl 0s", code: exitUsage, stderr: "from 100ms to 8760h"},
 		{line: "put a/1 -h", code: exitUsage, stderr: "put -- before"},
 		{line: "put --help x", code: exitUsage, stderr: "put -- before"},
@@ -55,27 +55,27 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "lock -h -- true", code: exitUsage, stderr: "put -- before"},
 		{line: "put -h", stdout: "(?s) *raftd put KEY VALUE.*"},
 		{line: "get a b", code: exitUsage, stderr: "use raftd get KEY"},
-		{line: "get a --token open-barley", code: exitFailure, stderr: "refused this token"},
-		{line: "put a b --token only-reads", code: exitFailure, stderr: "too few rights"},
-		{line: "backup --out - --token only-reads --from " + nodes[0].address, code: exitFailure, stderr: "too few rights"},
+		{line: "get a --token open-barley", code: exitFailure, stderr: "rejected this token"},
+		{line: "put a b --token only-reads", code: exitFailure, stderr: "permission"},
+		{line: "backup --out - --token only-reads --from " + nodes[0].address, code: exitFailure, stderr: "permission"},
 		{line: "lock job true", code: exitUsage, stderr: "NAME -- COMMAND"},
 		{line: "lock job -- no-such-program", code: 127, stderr: "no-such-program"},
 		{line: "lock job -- cat", stdin: "text", stdout: "text"},
 		{line: "lock job -- false", code: 1},
 		{line: "lock job -- printenv RAFTD_LOCK_TOKEN", stdout: `[1-9]\d*\n`},
-		{line: "lock job -- " + program + " lock job --no-wait -- true", code: exitLocked, stderr: "is taken"},
+		{line: "lock job -- " + program + " lock job --no-wait -- true", code: exitLocked, stderr: "is held"},
 		{line: "list job/"},
 		{line: "put a/0/x v"},
 		{line: "put b v"},
 		{line: "list a/ --delimiter /", stdout: `"a/\\x1b"\na/0/\na/2\n`},
 		{line: "list --delimiter / --json", stdout: `\{"prefix":"a/"\}\n\{"key":"b",.*"value":"v"\}\n`},
-		{line: "list --count --delimiter /", code: exitUsage, stderr: "no --delimiter"},
-		{line: "delete", code: exitUsage, stderr: "use raftd delete KEY"},
+		{line: "list --count --delimiter /", code: exitUsage, stderr: "combined with --delimiter"},
+		{line: "delete", code: exitUsage, stderr: "usage: raftd delete KEY"},
 		{line: "delete --prefix", code: exitUsage, stderr: "use --all"},
 		{line: "delete --prefix ", code: exitUsage, stderr: "use --all"},
-		{line: "delete --all a/", code: exitUsage, stderr: "no key and no prefix"},
+		{line: "delete --all a/", code: exitUsage, stderr: "no key or prefix"},
 		{line: "delete --prefix=a/", code: exitUsage, stderr: "as in --prefix app/"},
-		{line: "delete --prefix a/ --token only-reads", code: exitFailure, stderr: "too few rights"},
+		{line: "delete --prefix a/ --token only-reads", code: exitFailure, stderr: "permission"},
 		{line: "list a/ --count", stdout: `3\n`},
 		{line: "delete a/", code: exitFailure, stderr: "use --prefix a/"},
 		{line: "delete a --json", code: exitFailure, stderr: "use --prefix a/"},
@@ -83,12 +83,12 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "delete --prefix a/*", code: exitFailure, stderr: "use --prefix a/"},
 		{line: "put -- ab -", stdin: "other data"},
 		{line: "get ab", stdout: "-"},
-		{line: "put ab --", stdin: "other data", code: exitUsage, stderr: "no VALUE follows"},
+		{line: "put ab --", stdin: "other data", code: exitUsage, stderr: "missing VALUE after --"},
 		{line: "delete ab --json", stdout: `\{"deleted":true,"key":"ab"\}\n`},
 		{line: "put abc v"},
 		{line: "delete ab --json", stdout: `\{"deleted":false,"key":"ab"\}\n`},
-		{line: "lock abc -- " + program + " delete --prefix abc", stdout: `1\n`, stderr: "keys of locks stay"},
-		{line: "lock abc -- " + program + " delete --prefix abc --json", stdout: `\{"deleted":0,"kept":1,"prefix":"abc"\}\n`, stderr: "keys of locks stay"},
+		{line: "lock abc -- " + program + " delete --prefix abc", stdout: `1\n`, stderr: "lock keys were kept"},
+		{line: "lock abc -- " + program + " delete --prefix abc --json", stdout: `\{"deleted":0,"kept":1,"prefix":"abc"\}\n`, stderr: "lock keys were kept"},
 		{line: "delete --prefix a/", stdout: `3\n`},
 		{line: "delete --all --json", stdout: `\{"deleted":1,"prefix":""\}\n`},
 	} {
@@ -105,15 +105,15 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 }
 
 func TestAValueOutOfRangeIsRefusedAtOnceAndOnlyItsFlagIsNamed(t *testing.T) {
-	const port, stays = ": the port must be a number from 1 to 65535", "; leave it out for a key that stays"
+	const port, stays = ": the port must be a number from 1 to 65535", "; omit it for a permanent key"
 	for line, want := range map[string]string{
 		"get n --nodes 127.0.0.1:99999":        `--nodes "127.0.0.1:99999"` + port,
 		"get n --nodes http://127.0.0.1:99999": `--nodes "127.0.0.1:99999"` + port,
 		"list --nodes 127.0.0.1:0":             `--nodes "127.0.0.1:0"` + port,
-		"put k v --ttl 1ms":                    "--ttl 1ms must be from 100ms to 8760h" + stays,
-		"put k v --ttl 9000h":                  "--ttl 9000h0m0s must be from 100ms to 8760h" + stays,
-		"lock j --ttl 1ms -- true":             "--ttl 1ms must be from 1s to 8760h",
-		"lock j --ttl 9000h --no-wait -- true": "--ttl 9000h0m0s must be from 1s to 8760h",
+		"put k v --ttl 1ms":                    "--ttl 1ms must be between 100ms and 8760h" + stays,
+		"put k v --ttl 9000h":                  "--ttl 9000h0m0s must be between 100ms and 8760h" + stays,
+		"lock j --ttl 1ms -- true":             "--ttl 1ms must be between 1s and 8760h",
+		"lock j --ttl 9000h --no-wait -- true": "--ttl 9000h0m0s must be between 1s and 8760h",
 		"lock j --timeout -1s -- true":         "--timeout -1s must not be negative",
 		"lock j --grace -1s -- true":           "--grace -1s must not be negative",
 	} {
@@ -159,7 +159,7 @@ func TestWatchPrintsTheStateEachChangeAndThatItIsDown(t *testing.T) {
 	nodes[0].ask(200, "DELETE", "/w2", "")
 	lines = append(lines, next(), next())
 	nodes[0].kill()
-	want := `reset|put w1 one|put w2 "two\ndelete w1"|delete w2|raftd: warning: client: the watch is down`
+	want := `reset|put w1 one|put w2 "two\ndelete w1"|delete w2|raftd: warning: client: watch interrupted`
 	if got := strings.Join(append(lines, next()), "|"); !strings.HasPrefix(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}

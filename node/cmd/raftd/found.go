@@ -51,7 +51,7 @@ func storeFound(data string, stored, nodes []string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("cannot store which nodes start together: %w", err)
+		return fmt.Errorf("cannot save the list of bootstrap nodes: %w", err)
 	}
 	return nil
 }

@@ -36,12 +36,12 @@ const (
 // `pods` is nil without --statefulset.
 func (j *joiner) findCluster(ctx context.Context, s *startupServer, pods *statefulSet) (found bool, err error) {
 	if len(j.joins) == 0 && pods == nil && !j.bootstrap {
-		return false, fmt.Errorf("--join %s names only this node, and %s has no data: add the address of another node to --join, or start a new cluster with --bootstrap", j.join, j.data)
+		return false, fmt.Errorf("--join %s lists only this node, and %s has no data: add another node's address to --join, or start a new cluster with --bootstrap", j.join, j.data)
 	}
 	waiting, cancel := context.WithTimeout(ctx, j.joinTimeout)
 	defer cancel()
 
-	warning := "waiting for a node of a cluster to answer"
+	warning := "waiting for a cluster member to respond"
 	if j.bootstrap {
 		warning += allMustRun
 	}
@@ -145,15 +145,15 @@ func (j *joiner) noClusterFound(waited time.Duration, last error) error {
 	case errors.As(last, &names), errors.Is(last, founding.ErrCopied):
 		return fmt.Errorf("--join %s (tried for %v): %w", j.join, waited, last)
 	case wasRefused && j.bootstrap:
-		advice = "this node has not started a new cluster, because the node at this address might belong to a cluster. If it is a load balancer, it must also forward to nodes that are not ready, or --join must list the nodes"
+		advice = "this node did not start a new cluster, because the node at this address might already belong to one. If the address is a load balancer, make it forward to unready nodes too, or list the nodes in --join"
 	case wasRefused:
-		return fmt.Errorf("--join %s: none of these nodes lets this node join (tried for %v): %w", j.join, waited, last)
+		return fmt.Errorf("--join %s: none of these nodes admitted this node (tried for %v): %w", j.join, waited, last)
 	case j.bootstrap:
-		advice = "a new cluster starts only when all these nodes run: start the missing node, or remove it from --join on all nodes. If the missing node is this node, write its address in --join as in --advertise"
+		advice = "bootstrapping requires all of these nodes: start the missing node, or remove it from --join on all nodes. If the missing node is this one, spell its address the same way in --join and --advertise"
 	case j.listsItself:
 		advice = "to start a new cluster, start all these nodes with --bootstrap"
 	}
-	return fmt.Errorf("--join %s: no node of a cluster answers there (tried for %v): %w; %s", j.join, waited, last, advice)
+	return fmt.Errorf("--join %s: no cluster member responded (tried for %v): %w; %s", j.join, waited, last, advice)
 }
 
 // checkCluster returns an error if the data directory and a node that --join lists belong to different clusters. checkCluster
@@ -164,12 +164,12 @@ func (j *joiner) checkCluster(ctx context.Context, mine wal.Identity, known raft
 		_, member := known.FindAddress(a.Address) // a.address may be one name for all nodes
 		switch {
 		case a.err != nil:
-			j.logger.Info("no answer from a node at --join; this node is already a member and starts anyway", "join", a.address, "error", a.err)
+			j.logger.Info("no response from a --join address; starting anyway, since this node is already a member", "join", a.address, "error", a.err)
 		case a.Cluster == "" || a.Cluster == mine.Cluster.String():
 		case member:
-			j.logger.Warn("a member of this cluster now belongs to another cluster: the disk of the member was lost, or an operator ran raftd restore or raftd recover there. After these commands, stop this node, empty its data directory and start it with --join", "member", a.address, "cluster", a.Cluster, "ours", mine.Cluster.String())
+			j.logger.Warn("a member of this cluster now belongs to another cluster: its disk was lost, or an operator ran raftd restore or raftd recover on it. In the latter case, stop this node, empty its data directory and start it with --join", "member", a.address, "cluster", a.Cluster, "ours", mine.Cluster.String())
 		default:
-			return fmt.Errorf("--join %s belongs to cluster %s, but the data directory %s belongs to cluster %v. To keep the data in %[3]s, name only nodes of cluster %[4]v in --join, for example only this node. To join cluster %[2]s, delete %[3]s; its data is then lost", a.address, a.Cluster, j.data, mine.Cluster)
+			return fmt.Errorf("--join %s belongs to cluster %s, but the data directory %s belongs to cluster %v. To keep the data in %[3]s, list only nodes of cluster %[4]v in --join (this node alone will do). To join cluster %[2]s, delete %[3]s and lose its data", a.address, a.Cluster, j.data, mine.Cluster)
 		}
 	}
 	return nil
@@ -182,7 +182,7 @@ func (j *joiner) joinCluster(ctx context.Context, n *node.Node) error {
 	if s := n.Status(); len(j.joins) == 0 || s.Configuration.IsVoter(s.ID) {
 		return nil
 	}
-	last, began, deadline, joins := errors.New("no node has answered"), time.Now(), time.Now().Add(j.joinTimeout), j.joins
+	last, began, deadline, joins := errors.New("no node has responded"), time.Now(), time.Now().Add(j.joinTimeout), j.joins
 	for turn := 0; ; turn++ {
 		if turn > 0 && turn%len(joins) == 0 { // after a restart, --join may lead to this node itself
 			if found := j.membersFirst(j.askAll(ctx, j.joins, sameClusterTimeout), j.joins); len(found) > 0 {
@@ -205,9 +205,9 @@ func (j *joiner) joinCluster(ctx context.Context, n *node.Node) error {
 			j.logger.Info("became a voter", "voters", s.Configuration.Voters())
 			return nil
 		case expired && s.Cluster == 0:
-			return fmt.Errorf("--join %s: this node has not joined the cluster after %v: %w", j.join, j.joinTimeout, last)
+			return fmt.Errorf("--join %s: failed to join the cluster within %v: %w", j.join, j.joinTimeout, last)
 		case expired:
-			j.logger.Warn("this node is still a learner and has no vote yet", "last", last)
+			j.logger.Warn("this node is still a learner and cannot vote yet", "last", last)
 			deadline = time.Now().Add(j.joinTimeout)
 		case err != nil && time.Since(began) > quietTime:
 			j.logger.Warn("waiting to join the cluster", "join", j.join, "timeout", j.joinTimeout, "last", last)

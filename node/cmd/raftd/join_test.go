@@ -147,7 +147,7 @@ func TestANodeLogsThatItWaitsForOthers(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
 		t.Errorf("raftd exited with %v, want exit code 1", err)
 	}
-	for _, want := range []string{"waiting for a node of a cluster to answer", "join=127.0.0.1:1 timeout=2.5s", "connection refused", "no node of a cluster answers there (tried for 2.5s)"} {
+	for _, want := range []string{"waiting for a cluster member to respond", "join=127.0.0.1:1 timeout=2.5s", "connection refused", "no cluster member responded (tried for 2.5s)"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the log of the node lacks %q:\n%s", want, said)
 		}
@@ -160,7 +160,7 @@ func TestANodeThatCannotJoinWithoutAMajorityNamesRaftdRecover(t *testing.T) {
 	nodes := cluster(t, 2)
 	nodes[1].kill()
 	said, err := command(t, "--listen", nodes[1].address, "--data", "new", "--join", nodes[0].address, "--join-timeout", "4s")
-	if err == nil || !strings.Contains(said, "no leader is known") || !strings.Contains(said, "start all members, or mount their disks on other machines; only if there is still no leader, run raftd recover") {
+	if err == nil || !strings.Contains(said, "no leader is known") || !strings.Contains(said, "start all members, or mount their disks on other machines; as a last resort, run raftd recover") {
 		t.Errorf("the node ended with %v, want an error that names raftd recover:\n%s", err, said)
 	}
 	if !strings.Contains(said, `msg="waiting to join the cluster"`) { // on Kubernetes, the node waits for a day
@@ -319,7 +319,7 @@ func TestANodeThatTheOthersCannotReachStartsNoCluster(t *testing.T) {
 		fmt.Fprintf(w, `{"address":%q,"starting":"ffffffffffffffff","nodes":[%[1]q]}`, r.Host)
 	}))
 	defer other.Close()
-	if found, err := search(t, dialer(""), strings.TrimPrefix(other.URL, "http://")); found || err == nil || !strings.Contains(err.Error(), "has not reached this node") {
+	if found, err := search(t, dialer(""), strings.TrimPrefix(other.URL, "http://")); found || err == nil || !strings.Contains(err.Error(), "cannot reach this node") {
 		t.Errorf("findCluster returned %t and the error %v, want false and an error that says that the other node has not reached this node", found, err)
 	}
 }
@@ -331,7 +331,7 @@ func TestAJoiningNodeDoesNotHelpToStartAnotherCluster(t *testing.T) {
 		fmt.Fprintf(w, `{"id":"0000000100000002","cluster":"","address":%q}`, r.Host)
 	}))
 	defer joining.Close()
-	if found, err := search(t, dialer(""), strings.TrimPrefix(joining.URL, "http://")); found || err == nil || !strings.Contains(err.Error(), "waits for its cluster") {
+	if found, err := search(t, dialer(""), strings.TrimPrefix(joining.URL, "http://")); found || err == nil || !strings.Contains(err.Error(), "is waiting for its cluster") {
 		t.Errorf("findCluster returned %t and the error %v, want false and an error that says that the other node waits for its cluster", found, err)
 	}
 }
@@ -383,23 +383,23 @@ func TestANodeJoinsThroughAFollowerThatRedirects(t *testing.T) {
 // A waiting node must pass the liveness probe, or Kubernetes would restart the node.
 func TestANodeThatWaitsForItsClusterPassesTheLivenessProbe(t *testing.T) {
 	n := launch(t, "", t.TempDir(), "--join", "127.0.0.1:1")
-	n.awaitRefusal("starting", "waits for a member of its cluster")
+	n.awaitRefusal("starting", "waiting for a cluster member")
 	n.ask(200, "GET", "/livez", "")
 }
 
 func TestSIGTERMEndsANodeThatWaitsForItsClusterWithOneLogLine(t *testing.T) {
 	n := launch(t, "", t.TempDir(), "--join", "127.0.0.1:1")
-	n.awaitRefusal("starting", "waits for a member of its cluster")
+	n.awaitRefusal("starting", "waiting for a cluster member")
 	n.stop()
 	lines := slices.DeleteFunc(strings.Split(strings.TrimSpace(n.stderr.String()), "\n"), func(line string) bool {
-		return strings.Contains(line, "waiting for a node") // on a slow machine, the node logs this before SIGTERM
+		return strings.Contains(line, "waiting for a cluster member") // on a slow machine, the node logs this before SIGTERM
 	})
-	if len(lines) != 1 || !strings.Contains(lines[0], `msg="stopped before a node of a cluster answered" join=127.0.0.1:1`) {
+	if len(lines) != 1 || !strings.Contains(lines[0], `msg="stopped before any cluster member responded" join=127.0.0.1:1`) {
 		t.Errorf("after SIGTERM the node logged %q, want one line that says that it stopped", lines)
 	}
 }
 
 func TestANodeOfANewClusterSaysThatAllNodesMustRun(t *testing.T) {
 	n := launch(t, "", t.TempDir(), "--join", freeAddress(t), "--bootstrap")
-	n.awaitRefusal("starting", "only when all nodes in --join run")
+	n.awaitRefusal("starting", "requires every node in --join to be running")
 }

@@ -53,7 +53,7 @@ func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
 		t.Errorf("GET /__pyraft/lab/writes replied %s, want a record of the write to key k", writes)
 	}
 	lab.kill()
-	if !strings.Contains(lab.stderr.String(), "never use it with data that you need") {
+	if !strings.Contains(lab.stderr.String(), "never use it with real data") {
 		t.Error("the log of a node with --lab lacks the warning that clients can change the clock and read all writes")
 	}
 }

@@ -19,7 +19,7 @@ const (
 	// noLeaderAfter is how long the node is without a leader before it logs the addresses of the members that do not answer.
 	noLeaderAfter = 10 * time.Second
 
-	lostMajorityAdvice = "start all members, or mount their disks on other machines; only if there is still no leader, run raftd recover on a remaining node: see Lost majority in the operator's guide"
+	lostMajorityAdvice = "start all members, or mount their disks on other machines; as a last resort, run raftd recover on a remaining node: see Lost majority in the operator's guide"
 )
 
 // findMembers searches for the new addresses of members that this node cannot reach, until ctx ends. findMembers asks the nodes
@@ -54,7 +54,7 @@ func (j *joiner) findMembers(ctx context.Context, n *node.Node, t *transport.Tra
 			}
 		}
 		if excluded := status.Removed || status.Outdated != ""; !excluded && time.Since(led) > noLeaderAfter {
-			j.logger.Warn("no leader: members do not answer; if their addresses have changed, name the new addresses with --join; "+lostMajorityAdvice, "missing", missing)
+			j.logger.Warn("no leader: members are not responding; if their addresses changed, pass the new ones in --join; "+lostMajorityAdvice, "missing", missing)
 		}
 	}
 }

@@ -39,19 +39,19 @@ type locker struct {
 
 func lockAndRun(s *session) error {
 	l := &locker{session: s, signals: make(chan os.Signal, 16)}
-	s.flags.DurationVar(&l.ttl, "ttl", 15*time.Second, "how long the lock outlasts a holder that has died or is cut off")
-	s.flags.DurationVar(&s.timeout, "timeout", 0, "how long to wait for the lock (default for ever, or 10s with --no-wait)")
-	s.flags.BoolVar(&l.noWait, "no-wait", false, "give up if the lock is taken")
-	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "how long processes may outlive the command before SIGTERM, and then before SIGKILL")
+	s.flags.DurationVar(&l.ttl, "ttl", 15*time.Second, "how long the lock stays held after its holder dies or is partitioned")
+	s.flags.DurationVar(&s.timeout, "timeout", 0, "how long to wait for the lock (default forever, or 10s with --no-wait)")
+	s.flags.BoolVar(&l.noWait, "no-wait", false, "fail immediately if the lock is held")
+	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "how long leftover processes get before SIGTERM, and again before SIGKILL")
 	return s.run("NAME -- COMMAND ARGS...", 2, math.MaxInt, l.run)
 }
 
 func (l *locker) run() error {
 	switch {
 	case l.dashes != 1 && (l.dashes != 0 || len(l.operands) < 3 || l.operands[1] != "--"):
-		return misused("use raftd lock NAME -- COMMAND ARGS...")
+		return misused("usage: raftd lock NAME -- COMMAND ARGS...")
 	case l.ttl < time.Second || l.ttl > kv.TTLMax:
-		return misused("--ttl %v must be from 1s to %gh", l.ttl, kv.TTLMax.Hours())
+		return misused("--ttl %v must be between 1s and %gh", l.ttl, kv.TTLMax.Hours())
 	case l.timeout < 0:
 		return misused("--timeout %v must not be negative", l.timeout)
 	case l.grace < 0:
@@ -174,6 +174,6 @@ func (l *locker) release(lease *client.Lease) {
 	defer cancel()
 	err := lease.Release(ctx)
 	if err != nil {
-		l.warn(fmt.Errorf("the lock may stay taken for %v: %w", l.ttl, err))
+		l.warn(fmt.Errorf("the lock may remain held for up to %v: %w", l.ttl, err))
 	}
 }

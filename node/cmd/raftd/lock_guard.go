@@ -57,7 +57,7 @@ func startGuard(o order, environment []string) (*guard, error) {
 	g := &guard{job: newJob()}
 	err := g.launch(environment)
 	if err != nil {
-		return nil, fmt.Errorf("start the process that guards the command: %w", err)
+		return nil, fmt.Errorf("start the supervisor process: %w", err)
 	}
 
 	var r receipt
@@ -68,7 +68,7 @@ func startGuard(o order, environment []string) (*guard, error) {
 		err = g.process.Wait()
 		g.job.moveTo(os.Getpid())
 		survives(g.job.kill, time.Second) // the command may have started
-		return nil, fmt.Errorf("the process that guards the command has ended: %v", err)
+		return nil, fmt.Errorf("the supervisor process exited: %v", err)
 	case r.Errno != 0:
 		_ = g.process.Wait()
 		return nil, cannotRun(fmt.Errorf("run %s: %w", o.Path, r.Errno))
@@ -133,7 +133,7 @@ func (g *guard) follow(statuses chan<- unix.WaitStatus, warnings io.Writer) {
 	}
 
 	g.job.moveTo(os.Getpid())
-	fmt.Fprintf(warnings, "raftd: warning: the process that guards the command has ended: %v\n", err)
+	fmt.Fprintf(warnings, "raftd: warning: the supervisor process exited: %v\n", err)
 	if !ended {
 		awaitCommand(g.job.group, g.job.group, func(status unix.WaitStatus) { statuses <- status })
 	}
@@ -143,7 +143,7 @@ func (g *guard) follow(statuses chan<- unix.WaitStatus, warnings io.Writer) {
 // runGuard is the main function of a guard. Its argument is the descriptor of its socket.
 func runGuard(args []string) error {
 	if len(args) != 1 {
-		return misused("only raftd lock starts %s", guardCommand)
+		return misused("%s is internal to raftd lock", guardCommand)
 	}
 	fd, err := strconv.Atoi(args[0])
 	if err != nil {
@@ -161,7 +161,7 @@ func runGuard(args []string) error {
 	var o order
 	err = orders.Decode(&o)
 	if err != nil {
-		return fmt.Errorf("read the order of raftd lock: %w", err)
+		return fmt.Errorf("read the instructions from raftd lock: %w", err)
 	}
 
 	j.group, err = o.start()

@@ -9,7 +9,7 @@ import (
 	"raftlab/node/client"
 )
 
-var errNoGroups = errors.New("raftd lock needs process groups, which this system lacks")
+var errNoGroups = errors.New("raftd lock requires process groups, which this platform lacks")
 
 var forwarded []os.Signal
 

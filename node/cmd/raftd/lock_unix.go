@@ -184,7 +184,7 @@ func (s *supervisor) escalate() error {
 	isNews := !s.lost && sent != s.told && !errors.Is(err, unix.ESRCH)
 	if isNews {
 		s.told = sent
-		fmt.Fprintf(s.warnings, "raftd: warning: sent %s to processes that outlive the command; if they need more time, raise --grace (%v)\n",
+		fmt.Fprintf(s.warnings, "raftd: warning: sent %s to leftover processes; if they need more time, raise --grace (%v)\n",
 			unix.SignalName(sent), s.grace)
 	}
 
@@ -194,7 +194,7 @@ func (s *supervisor) escalate() error {
 	case !s.lost: // a process may belong to another user, so this process keeps the lock for it
 		s.schedule(unix.SIGKILL, time.Second)
 	case survives(job.kill, min(s.margin, time.Second)):
-		return exitError{exitLost, fmt.Errorf("the lock %q was lost, but a process of the command (process group %d) still runs as "+
+		return exitError{exitLost, fmt.Errorf("the lock %q was lost, but one of the command's processes (process group %d) is still running as "+
 			"another user; stop it, and put sudo before raftd lock", s.operands[0], job.group)}
 	default:
 		return s.outcome()

@@ -30,7 +30,7 @@ func newLogWriter(w io.Writer, logger *slog.Logger) *logWriter {
 		for line := <-l.lines; line != nil; line = <-l.lines {
 			w.Write(line) // an error cannot be logged, because w is the log
 			if n := l.dropped.Swap(0); n > 0 {
-				logger.Warn("dropped log lines, because no process read the log", "lines", n)
+				logger.Warn("dropped log lines because nothing was reading the log", "lines", n)
 			}
 		}
 	}()

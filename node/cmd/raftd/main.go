@@ -170,7 +170,7 @@ func inspectLog(args []string, stdout io.Writer) error {
 		return nil
 	}
 	if len(args) != 2 || args[0] != "dump" && args[0] != "verify" {
-		return usageError{errors.New("use raftd wal dump DIR to print every record, or raftd wal verify DIR to check the log for damage")}
+		return usageError{errors.New("usage: raftd wal dump DIR to print every record, or raftd wal verify DIR to check the log for damage")}
 	}
 	if args[0] == "dump" {
 		return wal.Dump(vfs.OS{}, args[1], stdout)

@@ -76,13 +76,13 @@ func (s *session) printMembers(peers []json.RawMessage) error {
 }
 
 func addMember(s *session) error {
-	replace := s.flags.Bool("replace", false, "first remove the member that has this address and has lost its data directory")
+	replace := s.flags.Bool("replace", false, "first remove the existing member at this address, if it lost its data directory")
 	s.timeout = time.Minute // the node must receive all data
 
 	return s.request("HOST:PORT [--replace]", 1, 1, func(ctx context.Context) error {
 		change, err := s.changeMember(ctx, http.MethodPut, url.Values{"replace": {strconv.FormatBool(*replace)}})
 		if errors.Is(err, errRemoved) { // the reply says "this node", and an operator could empty the directory of the one that has answered
-			return fmt.Errorf("%s was removed from the cluster; empty its data directory and start it with --join, so that it joins as a new member", s.operands[0])
+			return fmt.Errorf("%s was removed from the cluster; to rejoin as a new member, empty its data directory and start it with --join", s.operands[0])
 		}
 		if err != nil {
 			return err
@@ -101,7 +101,7 @@ func removeMember(s *session) error {
 		if change.ID == "" { // an operator who has mistyped the address would go on to stop a voter
 			return exitError{exitNoKey, errors.New(change.Message)}
 		}
-		fmt.Fprintf(s.stdout, "%s is removed; voters: %d\n", change.Address, change.Voters)
+		fmt.Fprintf(s.stdout, "%s was removed; voters: %d\n", change.Address, change.Voters)
 		return nil
 	})
 }
@@ -117,7 +117,7 @@ func (s *session) changeMember(ctx context.Context, method string, query url.Val
 	var change memberChange
 	address, err := server.Address(s.operands[0])
 	if err != nil {
-		return change, misused("%q must be host:port, as raftd members prints it: %v", s.operands[0], err)
+		return change, misused("%q must be host:port, as shown by raftd members: %v", s.operands[0], err)
 	}
 	host, err := s.bestNode(ctx)
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *session) changeMember(ctx context.Context, method string, query url.Val
 	var refused *refusedError
 	wasRefused := errors.As(err, &refused) && refused.hadNoEffect()
 	if err != nil && sent.Load() && !wasRefused {
-		return change, exitError{exitUnknown, fmt.Errorf("%w; the change may have taken effect, and the command is safe to repeat", err)}
+		return change, exitError{exitUnknown, fmt.Errorf("%w; the change may have taken effect, and the command is safe to retry", err)}
 	}
 	return change, err
 }

@@ -97,7 +97,7 @@ func TestMembersAddSucceedsOnlyForAVoter(t *testing.T) {
 	at := "--nodes=" + freeAddress(t) + "," + nodes[0].address
 
 	expectText(t, expectCommand(t, exitOK, "members", "add", nodes[1].address, at), "is a voter; voters: 2")
-	expectText(t, expectCommand(t, exitFailure, "members", "add", freeAddress(t), at), "no node answers")
+	expectText(t, expectCommand(t, exitFailure, "members", "add", freeAddress(t), at), "no response from")
 }
 
 func TestAddingARemovedNodeNamesThatNodeAndNotTheLeader(t *testing.T) {
@@ -140,7 +140,8 @@ func TestEachLevelHasItsOwnHelp(t *testing.T) {
 		words := strings.Fields(command)
 		for _, args := range [][]string{append(words, "--help"), append([]string{"help"}, words...), strings.Fields("help " + command + " --nodes")} {
 			printed := expectCommand(t, exitOK, args...)
-			if !strings.HasPrefix(printed, "  raftd "+words[0]+" ") || strings.Contains(printed, "raftd serve") {
+			startsWithExample := strings.HasPrefix(printed, "Example:\n  $ raftd "+words[0])
+			if !startsWithExample || !strings.Contains(printed, "Usage:\n  raftd "+words[0]+" ") || strings.Contains(printed, "raftd serve") {
 				t.Errorf("raftd %s printed:\n%s", strings.Join(args, " "), printed)
 			}
 		}
@@ -151,11 +152,11 @@ func TestAWrongCommandLineOfAnOperatorGetsItsCause(t *testing.T) {
 	t.Parallel()
 	for line, cause := range map[string]string{
 		"members drop n1:8000":                  "raftd members remove HOST:PORT",
-		"members add":                           "use raftd members add HOST:PORT",
+		"members add":                           "usage: raftd members add HOST:PORT",
 		"members remove n1":                     "must be host:port",
 		"status --nodes n1":                     "must be host:port",
 		"health --nodes n1:8000 --url n2:8000":  "give only one of them",
-		"backup --nodes ftp://n1:8000 --out no": "must be like http://n1:8000",
+		"backup --nodes ftp://n1:8000 --out no": "must look like http://n1:8000",
 	} {
 		expectText(t, expectCommand(t, exitUsage, strings.Fields(line)...), cause)
 	}

@@ -55,7 +55,7 @@ func limitHeap(flag memorySize, logger *slog.Logger) int64 {
 	}
 	heap := debug.SetMemoryLimit(-1)
 	if heap == math.MaxInt64 {
-		logger.Warn("the memory has no known limit, so data can grow until the node is killed; set --memory", "error", err)
+		logger.Warn("cannot determine the memory limit, so data can grow until the node is killed; set --memory", "error", err)
 		return 0
 	}
 	return heap
@@ -76,7 +76,7 @@ func smallerOf(group, machine memlimit.Provider) memlimit.Provider {
 // dataBytesMax returns the part of the heap for keys and values. A million keys with values of 100 bytes fit into a node with 512 MiB.
 func dataBytesMax(heap int64) int64 { return max(heap/10*7-28<<20, heap/8) }
 
-const tooLittleMemory = "the data does not fit into the memory, so this process may be killed: give it as much memory as the nodes that wrote the data"
+const tooLittleMemory = "the data does not fit in memory, so this process may be killed: give it as much memory as the nodes that wrote the data"
 
 // newStore returns a store that logs an error while it takes in too much data: from a backup, from a leader with more memory, or after a
 // restart with less. The kernel would kill the process without a word. The store goes on, because the data may fit until some is deleted.

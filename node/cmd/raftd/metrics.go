@@ -61,7 +61,7 @@ func (m *peerMetrics) Collect(to chan<- prometheus.Metric) {
 		send(counter, "raft_peer_sent_total", "Messages written to the peer.", float64(p.Sent), peer)
 		send(counter, "raft_peer_dropped_total", "Messages to the peer that were dropped, because there was no connection or the queue was full.", float64(p.Dropped), peer)
 		send(counter, "raft_peer_connects_total", "Message streams that this node has opened to the peer.", float64(p.Connects), peer)
-		send(gauge, "raft_peer_queued_messages", "Messages to the peer that wait in the queue.", float64(p.Queued), peer)
+		send(gauge, "raft_peer_queued_messages", "Messages queued for the peer.", float64(p.Queued), peer)
 	}
 	send(counter, "raft_messages_received_total", "Messages received from all peers.", float64(stats.Received), nil)
 	send(counter, "raft_messages_rejected_total",

@@ -78,7 +78,7 @@ const (
 // dataParent contains the default data directories.
 const dataParent = "raftd-data"
 
-const tokenUsage = "the `token` itself; other users of this machine can see the command line, so prefer --token-file or RAFTD_TOKEN"
+const tokenUsage = "the `token` itself; command lines are visible to other users, so prefer --token-file or RAFTD_TOKEN"
 
 // parse parses flags and prints the usage for --help. If the command line is invalid, parse returns a usageError. The warnings come
 // from settle.
@@ -88,8 +88,12 @@ func parse(flags *flag.FlagSet, args []string, stdout io.Writer) (warnings []str
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		printUsage(flags.Name(), stdout)
-		flags.SetOutput(stdout)
+		var defaults strings.Builder
+		flags.SetOutput(&defaults)
 		flags.PrintDefaults()
+		if defaults.Len() > 0 {
+			fmt.Fprintf(stdout, "\nFlags:\n%s", &defaults)
+		}
 		return nil, err
 	case err != nil:
 		return nil, usageError{errors.New(plainMessage(flags, err.Error()))}
@@ -99,7 +103,7 @@ func parse(flags *flag.FlagSet, args []string, stdout io.Writer) (warnings []str
 	return settle(flags, args)
 }
 
-const flagNotKnown = "flag not known: "
+const flagNotKnown = "unknown flag: "
 
 var badValue = regexp.MustCompile(`^invalid (?:boolean )?value ("(?:[^"\\]|\\.)*") for (?:flag )?-([^:]+): `)
 
@@ -114,56 +118,56 @@ func plainMessage(flags *flag.FlagSet, s string) string {
 			case time.Duration:
 				rule = "must be a duration such as 500ms or 2s"
 			case int:
-				rule = "must be a whole number"
+				rule = "must be an integer"
 			case bool:
-				rule = "must be true or false; the flag alone means: " + rule
+				rule = "must be true or false; on its own, the flag means: " + rule
 			}
 		}
 		return fmt.Sprintf("invalid value %s for --%s: %s", m[1], m[2], rule)
 	}
 	s = strings.Replace(s, "flag provided but not defined: -", flagNotKnown+"--", 1)
-	return strings.Replace(s, "flag needs an argument: -", "a value is missing after --", 1)
+	return strings.Replace(s, "flag needs an argument: -", "missing value for --", 1)
 }
 
 func parseOptions(args []string, stdout io.Writer) (options, error) {
 	o := options{api: apiServerOfPod()}
 	flags := flag.NewFlagSet("raftd", flag.ContinueOnError)
-	flags.StringVar(&o.host, "host", "127.0.0.1", "`address` to listen on; other nodes use it to reach this node")
-	flags.IntVar(&o.port, "port", 8000, "`port` to listen on; other nodes use it to reach this node")
-	flags.StringVar(&o.listen, "listen", "", "`host:port` to listen on, instead of --host and --port")
-	flags.StringVar(&o.advertise, "advertise", "", "`host:port` at which other nodes reach this node; {hostname} stands for the name of the machine or container (default --listen)")
-	flags.StringVar(&o.data, "data", "", "`directory` of this node's log and snapshots (default raftd-data/HOST-PORT)")
-	flags.StringVar(&o.snapshot, "snapshot", "", "parent `directory` of the default data directory; only for compatibility with PyRaft")
-	flags.StringVar(&o.join, "join", "", "`host:port,...` of the cluster's nodes; may be given several times, and may contain this node; without --join and without data the node starts a new cluster")
-	flags.BoolVar(&o.bootstrap, "bootstrap", false, "start a new cluster if all nodes at --join answer, and none of them belongs to a cluster; one node starts it, and the others join")
-	flags.IntVar(&o.expect, "bootstrap-expect", 0, "like --bootstrap, but start a new cluster only when this `number` of nodes has found each other; needed if --join is one name for all nodes")
+	flags.StringVar(&o.host, "host", "127.0.0.1", "`address` to listen on and advertise to peers")
+	flags.IntVar(&o.port, "port", 8000, "`port` to listen on and advertise to peers")
+	flags.StringVar(&o.listen, "listen", "", "`host:port` to listen on; overrides --host and --port")
+	flags.StringVar(&o.advertise, "advertise", "", "`host:port` that peers use to reach this node; {hostname} expands to the machine's or container's host name (default --listen)")
+	flags.StringVar(&o.data, "data", "", "`directory` for this node's log and snapshots (default raftd-data/HOST-PORT)")
+	flags.StringVar(&o.snapshot, "snapshot", "", "parent `directory` of the default data directory; for PyRaft compatibility only")
+	flags.StringVar(&o.join, "join", "", "`host:port,...` of the cluster's nodes, which may include this one; repeatable; with no --join and no data, the node bootstraps a new cluster")
+	flags.BoolVar(&o.bootstrap, "bootstrap", false, "bootstrap a new cluster if every --join node responds and none belongs to a cluster yet; one node bootstraps, and the rest join it")
+	flags.IntVar(&o.expect, "bootstrap-expect", 0, "like --bootstrap, but wait until this `number` of nodes have found each other; required if --join is a single name for all nodes")
 	flags.StringVar(&o.statefulSet, "statefulset", "", "`name` of the Kubernetes StatefulSet that runs the nodes; see node/deploy/kubernetes")
-	flags.StringVar(&o.pprof, "pprof", "", "`host:port` on loopback that serves profiles of this process")
-	flags.DurationVar(&o.joinTimeout, "join-timeout", 30*time.Second, "how long the node tries to join a cluster before it gives up; a node that a leader has contacted does not give up")
-	flags.DurationVar(&o.heartbeat, "heartbeat", 50*time.Millisecond, "time between a leader's heartbeats")
-	flags.DurationVar(&o.election, "election", 500*time.Millisecond, "shortest time without a heartbeat after which a node starts an election")
-	flags.IntVar(&o.snapshotEntries, "snapshot-entries", snapshotEntriesDefault, "take a snapshot after this number of `entries`; 0 means only when the memory requires it; without this flag and --snapshot-bytes, the log may grow as large as the data")
-	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
-	flags.IntVar(&o.tailEntries, "tail-entries", 0, "number of `entries` that the log keeps after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
-	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
-	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer; a token file may have one token in each line, and the node reloads it")
+	flags.StringVar(&o.pprof, "pprof", "", "loopback `host:port` on which to serve pprof profiles")
+	flags.DurationVar(&o.joinTimeout, "join-timeout", 30*time.Second, "how long to keep trying to join a cluster; no limit once a leader has contacted the node")
+	flags.DurationVar(&o.heartbeat, "heartbeat", 50*time.Millisecond, "leader heartbeat interval")
+	flags.DurationVar(&o.election, "election", 500*time.Millisecond, "minimum election timeout")
+	flags.IntVar(&o.snapshotEntries, "snapshot-entries", snapshotEntriesDefault, "take a snapshot after this many `entries`; 0 means only when memory requires it; if neither this nor --snapshot-bytes is set, the log may grow as large as the data")
+	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this many `bytes` of commands, or a quarter of that if the data is small; 0 means only when memory requires it")
+	flags.IntVar(&o.tailEntries, "tail-entries", 0, "log `entries` to keep after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
+	flags.Var(&o.memory, "memory", "maximum memory `size`, such as 512MiB or 2GiB, at least 64MiB (default the container's limit, or the machine's memory)")
+	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the bearer token that clients and peers must send; token files hold one token per line and are reloaded automatically")
 	flags.StringVar(&o.token, "token", "", tokenUsage)
-	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with a further token for applications, which may only use keys")
-	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys, and fetch /metrics")
-	flags.StringVar(&o.rightsFile, "rights-file", "", "JSON `file` with further tokens that may only use the keys with some prefixes, such as "+rightsExample+"; the node reloads it")
-	flags.BoolVar(&o.open, "open", false, "serve without a token, also beyond loopback or with data that had a token: every program that reaches the port can read and write all data")
-	flags.StringVar(&o.allowHost, "allow-host", "", "further host `name,...` that clients may use for a node without a token; other names are refused, because a web page could use them")
-	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")
-	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the key of --tls-cert")
-	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")
-	flags.BoolVar(&o.tlsOptional, "tls-optional", false, "also accept connections without TLS, and connect without TLS to nodes that do not use it yet; only while you switch TLS on or off in a running cluster")
-	flags.StringVar(&o.notLeader, "not-leader", "forward", "what a follower does with a write: `forward` it to the leader, or redirect the client")
-	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; only in builds with the tag lab")
-	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for connections to other nodes")
-	flags.StringVar(&o.logFormat, "log", "text", "`format` of the log: text or json")
-	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "lowest `level` that is logged: debug, info, warn or error")
+	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with an additional token for applications, limited to key operations")
+	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with an additional token that can only read and watch keys and fetch /metrics")
+	flags.StringVar(&o.rightsFile, "rights-file", "", "JSON `file` with additional tokens limited to key prefixes, such as "+rightsExample+"; reloaded automatically")
+	flags.BoolVar(&o.open, "open", false, "serve without a token, even on a non-loopback address or with data that had one: anyone who can reach the port can read and write all data")
+	flags.StringVar(&o.allowHost, "allow-host", "", "additional host `name,...` that clients may use when the node has no token; other names are rejected to prevent DNS rebinding")
+	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate; enables TLS; TLS files are reloaded when they change")
+	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the private key for --tls-cert")
+	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the cluster's CA; enables mutual TLS between nodes")
+	flags.BoolVar(&o.tlsOptional, "tls-optional", false, "also accept plaintext connections, and use plaintext with peers that don't have TLS yet; only for enabling or disabling TLS in a running cluster")
+	flags.StringVar(&o.notLeader, "not-leader", "forward", "how a follower handles a write: `forward` it to the leader, or redirect the client")
+	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; requires a build with -tags lab")
+	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for peer connections")
+	flags.StringVar(&o.logFormat, "log", "text", "log `format`: text or json")
+	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "minimum log `level`: debug, info, warn or error")
 	for _, name := range nodeVariableFlags {
-		flags.Lookup(name).Usage += "; also from " + variableOf(name)
+		flags.Lookup(name).Usage += "; env " + variableOf(name)
 	}
 
 	added, err := flagsFromVariables(flags, args)
@@ -174,7 +178,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 		return o, err
 	}
 	if name := emptyFlag(flags); name != "" {
-		return o, misused("--%s is empty: add a value, or remove the flag", name)
+		return o, misused("--%s is empty: give it a value, or remove the flag", name)
 	}
 	o.useImageDefaults(flags)
 
@@ -213,7 +217,7 @@ func (o *options) validate() error {
 		o.tailEntries = max(o.snapshotEntries/10, 10)
 	}
 	if _, ok := o.ordinalOf(o.advertise); o.statefulSet != "" && (!ok || o.data == "") {
-		return misused("--statefulset %s needs --data, and --advertise with the name of the pod, such as %s-0.SERVICE:8000", o.statefulSet, o.statefulSet)
+		return misused("--statefulset %s requires --data, and --advertise with the pod's name, such as %s-0.SERVICE:8000", o.statefulSet, o.statefulSet)
 	}
 	if o.notLeader != "forward" && o.notLeader != "redirect" {
 		return misused("--not-leader %q must be forward or redirect", o.notLeader)
@@ -228,13 +232,13 @@ func (o *options) validate() error {
 		return misused("--heartbeat %v must be at least 5ms", o.heartbeat)
 	}
 	if o.joinTimeout <= 0 {
-		return misused("--join-timeout %v must be above zero", o.joinTimeout)
+		return misused("--join-timeout %v must be positive", o.joinTimeout)
 	}
 	if o.election < 3*o.heartbeat {
 		return misused("--election %v must be at least three times --heartbeat %v, or one lost heartbeat causes an election", o.election, o.heartbeat)
 	}
 	if o.data != "" && o.snapshot != "" {
-		return misused("--data and --snapshot exclude each other: both set the data directory")
+		return misused("--data and --snapshot are mutually exclusive: both set the data directory")
 	}
 	if o.data == "" {
 		o.data = filepath.Join(o.snapshot, dataParent, strings.NewReplacer(":", "-", "[", "", "]", "").Replace(o.advertise))
@@ -250,7 +254,7 @@ const hostnameWord = "{hostname}"
 // addresses validates the options that contain addresses, and sets their defaults.
 func (o *options) addresses() error {
 	if o.port < 1 || o.port > 65535 {
-		return misused("--port %d must be from 1 to 65535", o.port)
+		return misused("--port %d must be between 1 and 65535", o.port)
 	}
 	if o.listen == "" {
 		host := strings.TrimSuffix(strings.TrimPrefix(o.host, "["), "]") // an IPv6 address may be in brackets, such as [::1]
@@ -275,14 +279,14 @@ func (o *options) addresses() error {
 		o.advertise = strings.ReplaceAll(o.advertise, hostnameWord, strings.ToLower(name))
 	}
 	if strings.ContainsAny(o.advertise, "{}") {
-		return misused("--advertise %q has an unknown word in braces; the only one is %s", o.advertise, hostnameWord)
+		return misused("--advertise %q has an unknown placeholder; only %s is supported", o.advertise, hostnameWord)
 	}
 	host, port, err := net.SplitHostPort(o.advertise)
 	if err != nil || port == "" {
 		return misused("--advertise %q must be host:port", o.advertise)
 	}
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
-		return misused("other nodes cannot connect to %s; set --advertise to the host:port at which they reach this node", o.advertise)
+		return misused("other nodes cannot connect to %s; set --advertise to a host:port they can reach", o.advertise)
 	}
 	if _, err := server.Address(o.advertise); err != nil {
 		return misused("other nodes cannot connect to --advertise %q: %v", o.advertise, err)
@@ -291,14 +295,14 @@ func (o *options) addresses() error {
 		return err
 	}
 	if o.expect < 0 {
-		return misused("--bootstrap-expect %d must be the number of nodes that start together", o.expect)
+		return misused("--bootstrap-expect %d must be the number of nodes in the initial cluster", o.expect)
 	}
 	o.bootstrap = o.bootstrap || o.expect > 0
 	if o.bootstrap && o.join == "" {
-		return misused("--bootstrap needs --join with the addresses of all nodes that start together, and so does --bootstrap-expect; to start a cluster of one node, leave out these flags")
+		return misused("--bootstrap and --bootstrap-expect require --join with the addresses of all initial nodes; for a single-node cluster, omit these flags")
 	}
 	if o.pprof != "" && !onLoopback(o.pprof) {
-		return misused("--pprof %q must be host:port on loopback", o.pprof)
+		return misused("--pprof %q must be a loopback host:port", o.pprof)
 	}
 	if _, err := server.Address(o.peerProxy); o.peerProxy != "" && err != nil {
 		return misused("--peer-proxy %q must be host:port: %v", o.peerProxy, err)
@@ -333,7 +337,7 @@ func (o *options) joinList() error {
 		address, err := server.Address(join)
 		switch {
 		case err != nil:
-			return misused("--join %q must be host:port of a node: %v", join, err)
+			return misused("--join %q must be host:port: %v", join, err)
 		case address == own:
 			o.listsItself = true
 		case !slices.Contains(o.joins, address):
@@ -346,10 +350,10 @@ func (o *options) joinList() error {
 // secrets checks that the TLS flags are complete, and reads the tokens.
 func (o *options) secrets() error {
 	if (o.tlsCert == "") != (o.tlsKey == "") || o.tlsCA != "" && o.tlsCert == "" {
-		return misused("TLS needs --tls-cert and --tls-key together; --tls-ca also needs both. A node also reads RAFTD_TLS_CERT, RAFTD_TLS_KEY and RAFTD_TLS_CA: unset them if they are for commands")
+		return misused("TLS requires both --tls-cert and --tls-key, and so does --tls-ca. A node also reads RAFTD_TLS_CERT, RAFTD_TLS_KEY and RAFTD_TLS_CA: unset them if they are meant for client commands")
 	}
 	if o.tlsOptional && o.tlsCert == "" {
-		return misused("--tls-optional needs --tls-cert and --tls-key")
+		return misused("--tls-optional requires --tls-cert and --tls-key")
 	}
 	return o.readTokens()
 }

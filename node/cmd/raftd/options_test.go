@@ -34,7 +34,7 @@ func TestATokenWithFewerRightsNeedsTheMainTokenAndMustDiffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, flag := range []string{"--app-token-file", "--read-token-file"} {
-		for main, says := range map[string]string{"--log=text": "need --token-file", "--token=lesser": "different tokens"} {
+		for main, says := range map[string]string{"--log=text": "require --token-file", "--token=lesser": "tokens must differ"} {
 			if _, err := parseOptions([]string{flag, file, main}, io.Discard); err == nil || !strings.Contains(err.Error(), says) {
 				t.Errorf("%s with %s gives the error %v, want %q", flag, main, err, says)
 			}

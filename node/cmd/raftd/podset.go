@@ -40,11 +40,11 @@ func (p podSet) contains(ordinal int) bool {
 }
 
 func (p podSet) String() string {
-	return fmt.Sprintf("%d, from number %d", p.replicas, p.start)
+	return fmt.Sprintf("%d, starting at ordinal %d", p.replicas, p.start)
 }
 
 // leaveAdvice tells the operator how a member without a pod can leave the cluster.
-const leaveAdvice = "if the remaining pods cannot start, set replicas and ordinals.start of the StatefulSet back"
+const leaveAdvice = "if the remaining pods cannot start, revert the StatefulSet's replicas and ordinals.start"
 
 // readPods asks the Kubernetes API server which pods the StatefulSet should have.
 func (s *statefulSet) readPods(ctx context.Context) (podSet, error) {
@@ -63,7 +63,7 @@ func (s *statefulSet) readPods(ctx context.Context) (podSet, error) {
 		return podSet{start: set.Spec.Ordinals.Start, replicas: *set.Spec.Replicas}, nil
 	}
 	if err == nil {
-		err = fmt.Errorf("the API server answers with status %d to GET %s", status, path)
+		err = fmt.Errorf("the API server returned status %d for GET %s", status, path)
 	}
 	return podSet{}, err
 }
@@ -75,7 +75,7 @@ func (s *statefulSet) askAPI(ctx context.Context, path string, object any) (stat
 	read := func(name string) string {
 		b, err := os.ReadFile(filepath.Join(s.api.credentials, name))
 		if err != nil {
-			s.logger.Warn("cannot read the Kubernetes service account of this pod", "error", err)
+			s.logger.Warn("cannot read this pod's Kubernetes service account", "error", err)
 		}
 		return string(b)
 	}

@@ -45,7 +45,7 @@ func TestARestoredOrRecoveredNodeDoesNotStartBesideTheOldCluster(t *testing.T) {
 	data := restored(t, nodes, nodes[0])
 	mustRun(t, "recover", "--data", nodes[0].data, "--advertise", address)
 	for name, data := range map[string]string{"restored": data, "recovered": nodes[0].data} {
-		if out, err := command(t, "--listen", address, "--data", data, "--join", address); err == nil || !strings.Contains(out, "clients must not use two clusters") {
+		if out, err := command(t, "--listen", address, "--data", data, "--join", address); err == nil || !strings.Contains(out, "would split clients across two clusters") {
 			t.Errorf("the %s node ended with %v, want an error that says that the old cluster still runs:\n%s", name, err, out)
 		}
 	}
@@ -65,7 +65,7 @@ func TestOnlyOneOfTheNodesThatWereRestoredFromABackupStarts(t *testing.T) {
 	}
 	first, second := nodes[0].address, nodes[1].address
 	start(t, first, filepath.Join(data, first), "--join", first)
-	if out, err := command(t, "--listen", second, "--data", filepath.Join(data, second), "--join", second); err == nil || !strings.Contains(out, "clients must not use two clusters") {
+	if out, err := command(t, "--listen", second, "--data", filepath.Join(data, second), "--join", second); err == nil || !strings.Contains(out, "would split clients across two clusters") {
 		t.Errorf("the second restored node ended with %v, want an error that names the first one:\n%s", err, out)
 	}
 }
@@ -80,7 +80,7 @@ func refusesToStart(t *testing.T, address, data string) {
 	await(t, func() string {
 		select {
 		case <-ended:
-			if !strings.Contains(m.stderr.String(), "clients must not use two clusters") {
+			if !strings.Contains(m.stderr.String(), "would split clients across two clusters") {
 				t.Fatal("the node ended, but has not named the other cluster")
 			}
 			return ""

@@ -37,11 +37,11 @@ type remote struct {
 }
 
 func (n *remote) flags(flags *flag.FlagSet) {
-	flags.StringVar(&n.nodes, "nodes", "127.0.0.1:8000", "`host:port,...` or URLs of some or all nodes; may be given several times")
-	flags.StringVar(&n.ca, "tls-ca", "", "PEM `file` with the CA of the cluster, if the URL is https")
-	flags.StringVar(&n.cert, "tls-cert", "", "PEM `file` with a client certificate, in case a proxy in front of the node requires one")
-	flags.StringVar(&n.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
-	flags.StringVar(&n.tokenFile, "token-file", "", "`file` with the token of the cluster")
+	flags.StringVar(&n.nodes, "nodes", "127.0.0.1:8000", "`host:port,...` or URLs of one or more nodes; repeatable")
+	flags.StringVar(&n.ca, "tls-ca", "", "PEM `file` with the cluster's CA, for https URLs")
+	flags.StringVar(&n.cert, "tls-cert", "", "PEM `file` with a client certificate, if a proxy in front of the node requires one")
+	flags.StringVar(&n.key, "tls-key", "", "PEM `file` with the private key for --tls-cert")
+	flags.StringVar(&n.tokenFile, "token-file", "", "`file` containing the cluster token")
 	flags.StringVar(&n.token, "token", "", tokenUsage)
 }
 
@@ -59,7 +59,7 @@ func (n *remote) readNodes(flagName string) error {
 		u, err := url.Parse("//" + host)
 		defaultPort, known := map[string]string{"": "", "http": ":80", "https": ":443"}[strings.ToLower(scheme)]
 		if err != nil || !known || u.Host == "" || u.Host != strings.TrimSuffix(host, "/") {
-			return fmt.Errorf("--%s %q must be like http://n1:8000, https://n1:8000 or n1:8000", flagName, address)
+			return fmt.Errorf("--%s %q must look like http://n1:8000, https://n1:8000 or n1:8000", flagName, address)
 		}
 		if u.Port() == "" {
 			u.Host += defaultPort
@@ -78,7 +78,7 @@ func (n *remote) readNodes(flagName string) error {
 
 	n.secure = slices.Contains(schemes, "https") || n.ca+n.cert+n.key != ""
 	if n.secure && slices.Contains(schemes, "http") {
-		return fmt.Errorf("--%s has a URL with http://, but another URL or a --tls flag asks for TLS; use https://", flagName)
+		return fmt.Errorf("--%s has an http:// URL, but another URL or a --tls flag requires TLS; use https://", flagName)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (n *remote) ask(ctx context.Context, method, host, target string) (*http.Re
 	}
 	reply, err := n.send(request, proxy)
 	if err != nil && proxy != nil {
-		err = fmt.Errorf("%w; the request went through the proxy %s, which HTTP_PROXY or HTTPS_PROXY names: to connect directly, add the host to NO_PROXY", err, proxy.Redacted())
+		err = fmt.Errorf("%w; the request went through the proxy %s, set by HTTP_PROXY or HTTPS_PROXY: to connect directly, add the host to NO_PROXY", err, proxy.Redacted())
 	}
 	return reply, err
 }
@@ -118,7 +118,7 @@ func (n *remote) askJSON(ctx context.Context, method, host, target string, resul
 
 	err = json.NewDecoder(io.LimitReader(reply.Body, 1<<20)).Decode(result)
 	if err != nil {
-		return fmt.Errorf("%s: the reply is not that of raftd: %w", host, err)
+		return fmt.Errorf("%s: the response is not from raftd: %w", host, err)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (n *remote) send(request *http.Request, proxy *url.URL) (*http.Response, er
 	}
 
 	defer reply.Body.Close()
-	refused := refusal(reply, "use https://, and name the CA of the cluster with --tls-ca")
+	refused := refusal(reply, "use https://, and pass the cluster's CA with --tls-ca")
 	if reply.StatusCode == http.StatusNotFound {
 		refused.reason = errNotRaftd.reason
 	}
@@ -227,10 +227,10 @@ func unanswered(err error) error {
 		if call, ok := errors.AsType[*os.SyscallError](cause); ok {
 			cause = call.Err
 		}
-		return fmt.Errorf("%s: cannot connect (%w); check the address, and that raftd runs there", target.Host, cause)
+		return fmt.Errorf("%s: cannot connect (%w); check the address, and that raftd is running there", target.Host, cause)
 	}
 	if failed.Timeout() {
-		return fmt.Errorf("%s: no answer in time (%w)", target.Host, failed.Err)
+		return fmt.Errorf("%s: timed out (%w)", target.Host, failed.Err)
 	}
 	return fmt.Errorf("%s: %w%s", target.Host, failed.Err, adviceFor(err))
 }
@@ -239,7 +239,7 @@ func unanswered(err error) error {
 func adviceFor(err error) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "; name the CA of the cluster with --tls-ca"
+		return "; pass the cluster's CA with --tls-ca"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		return "; the node does not speak TLS, so use http://"
 	}

@@ -35,7 +35,7 @@ func TestARemovedNodeLearnsThatItWasRemoved(t *testing.T) {
 	first, second := nodes[0], nodes[1]
 	first.put("k", "v") // commits the promotion of the second node, which a removal must follow
 	first.ask(200, "DELETE", "/__pyraft/peer/"+second.address, "")
-	second.awaitRefusal("removed", "this node was removed from its cluster and serves nothing more; ask another")
+	second.awaitRefusal("removed", "this node was removed from its cluster and has stopped serving; try another")
 	second.kill()
 	second = launch(t, second.address, second.data) // the log of this node does not contain the removal
 	second.awaitRefusal("removed", "stop it, empty its data directory and start it with --join")
@@ -173,12 +173,12 @@ func TestAClusterThatRefusesMostOfItsRestoredNodesCanBeRecovered(t *testing.T) {
 	}
 	first, second, third := nodes[0], nodes[1], nodes[2]
 	for _, m := range []*member{first, second} {
-		m.awaitRefusal("no_leader", "first start all members; only if there is still no leader, run raftd recover on a node that is not excluded")
+		m.awaitRefusal("no_leader", "first start all members; as a last resort, run raftd recover on a node that is not excluded")
 		m.stop()
 		if !strings.Contains(m.stderr.String(), "raftd recover") {
 			t.Errorf("the log of %s does not name raftd recover", m.address)
 		}
-		if out, err := command(t, "recover", "--data", m.data, "--advertise", m.address); err == nil || !strings.Contains(out, "use the directory of another member") {
+		if out, err := command(t, "recover", "--data", m.data, "--advertise", m.address); err == nil || !strings.Contains(out, "use another member's directory") {
 			t.Errorf("raftd recover on the excluded node %s returned %v, want an error that names the other members:\n%s", m.address, err, out)
 		}
 	}

@@ -39,7 +39,7 @@ func newJoiner(o options, dial dialFunc, logger *slog.Logger) *joiner {
 // stays that of the first request: a joiner writes http, because its dial function uses TLS already.
 func followToLeader(r *http.Request, via []*http.Request) error {
 	if len(via) > 3 {
-		return errors.New("the leader changes")
+		return errors.New("a leader change is in progress")
 	}
 	r.URL.Scheme = via[0].URL.Scheme
 	r.Header["Authorization"] = via[0].Header["Authorization"]
@@ -96,14 +96,14 @@ func (e *refusedError) hadNoEffect() bool {
 	return e.status/100 == 4 || e.status == http.StatusServiceUnavailable
 }
 
-var errNotRaftd = &refusedError{reason: "the program at this address is not raftd"}
+var errNotRaftd = &refusedError{reason: "the server at this address is not raftd"}
 
 // tokenRefusal explains the status 401.
 func tokenRefusal(tokenSent bool) string {
 	if tokenSent {
-		return "the node refused this token; the node requires the token of its cluster"
+		return "the node rejected this token; it requires the cluster token"
 	}
-	return "the node requires the token of its cluster; set --token-file"
+	return "the node requires the cluster token; set --token-file"
 }
 
 // refusal converts a reply with a status other than 200 to a refusedError. If the node requires TLS, the error ends with the
@@ -118,7 +118,7 @@ func refusal(reply *http.Response, useTLS string) *refusedError {
 	case reply.StatusCode == http.StatusUnauthorized:
 		return &refusedError{reason: tokenRefusal(reply.Request != nil && reply.Request.Header.Get("Authorization") != "")}
 	case body.Error == "forbidden":
-		return &refusedError{reason: "the node refused this token, because it has too few rights; use the token of the cluster"}
+		return &refusedError{reason: "this token lacks permission; use the cluster token"}
 	case reply.StatusCode == http.StatusBadRequest && strings.Contains(string(text), "HTTPS"):
 		return &refusedError{reason: "the node requires TLS; " + useTLS}
 	case said && reply.StatusCode == http.StatusGone:
@@ -138,7 +138,7 @@ func refusal(reply *http.Response, useTLS string) *refusedError {
 	if len(failed) > 0 {
 		return &refusedError{reason: "not ready: " + strings.Join(failed, "; ")}
 	}
-	return &refusedError{reason: "the reply has the status " + reply.Status}
+	return &refusedError{reason: "unexpected status " + reply.Status}
 }
 
 // answer is the reply of one node to a request for server.IdentityPath, or the error of the request.

@@ -66,14 +66,14 @@ func parseRights(text string) ([]server.Grant, error) {
 	syntax, invalid := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
 	case invalid && syntax.Err == jsontext.ErrDuplicateName:
-		return nil, failAt(syntax.ByteOffset, errors.New("a field is given twice"))
+		return nil, failAt(syntax.ByteOffset, errors.New("duplicate field"))
 	case invalid:
-		return nil, failAt(syntax.ByteOffset, errors.New("the file is not valid JSON, or ends early; an example is "+rightsExample))
+		return nil, failAt(syntax.ByteOffset, errors.New("the file is truncated or not valid JSON; example: "+rightsExample))
 	}
 
 	d := jsontext.NewDecoder(strings.NewReader(text))
 	if nextToken(d).Kind() != jsontext.KindBeginArray {
-		return nil, errors.New("the file must be a JSON list, such as " + rightsExample)
+		return nil, errors.New("the file must be a JSON array, such as " + rightsExample)
 	}
 
 	var grants []server.Grant
@@ -133,7 +133,7 @@ func readGrant(d *jsontext.Decoder) (g server.Grant, err error) {
 
 func needsText(field, value string) error {
 	if value == "" {
-		return fmt.Errorf("each element needs the field %s, with a string that is not empty", field)
+		return fmt.Errorf("each element requires the field %s, a non-empty string", field)
 	}
 	return nil
 }

@@ -23,17 +23,17 @@ func TestAWrongRightsFileKeepsTheOldRightsAtFirstAndIsExplainedWithoutAToken(t *
 	t.Parallel()
 	with := func(old, new string) string { return strings.Replace(shopRights, old, new, 1) }
 	for text, says := range map[string]string{
-		"":                                               "line 1: the file is not valid JSON",
-		"[\n{\"token\": s3cret}]":                        "line 2: the file is not valid JSON",
-		shopRights[:len(shopRights)-1]:                   "ends early",
+		"":                                               "line 1: the file is truncated or not valid JSON",
+		"[\n{\"token\": s3cret}]":                        "line 2: the file is truncated or not valid JSON",
+		shopRights[:len(shopRights)-1]:                   "truncated",
 		shopRights + shopRights:                          "not valid JSON",
-		"null":                                           "must be a JSON list",
+		"null":                                           "must be a JSON array",
 		`["s3cret"]`:                                     "must be an object",
 		`[{"s3cret": ["shop/"]}]`:                        "unknown field",
 		with(`"write"`, "\n\n\"Write\""):                 "line 3: unknown field",
-		with(`"read"`, `"write"`):                        "line 1: a field is given twice",
-		with(`"name": "shop",`, ""):                      "needs the field name",
-		with(`"s3cret"`, "7"):                            "needs the field token",
+		with(`"read"`, `"write"`):                        "line 1: duplicate field",
+		with(`"name": "shop",`, ""):                      "requires the field name",
+		with(`"s3cret"`, "7"):                            "requires the field token",
 		with("s3cret", "s3cret 2"):                       "without spaces",
 		with(`["shop/"]`, `"shop/"`):                     "lists of prefixes",
 		with(`"shop/"`, `""`):                            "for all keys, write",
@@ -90,7 +90,7 @@ func TestEachProblemOfTheRightsFileIsLoggedAtOnceAndOnlyOnce(t *testing.T) {
 
 func TestARightsFileNeedsATokenWithAllRightsEvenIfItIsEmpty(t *testing.T) {
 	_, err := parseOptions([]string{"--rights-file", writeTokens(t, filepath.Join(t.TempDir(), "rights"), "[]")}, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "needs --token-file") {
+	if err == nil || !strings.Contains(err.Error(), "requires --token-file") {
 		t.Errorf("got the error %v", err)
 	}
 }

@@ -87,8 +87,8 @@ func TestARefusedNodeReportsTheReason(t *testing.T) {
 		args []string
 		says string
 	}{
-		"no token":                    {append(join, secure...), "the node requires the token of its cluster; set --token-file"},
-		"wrong token":                 {append(append(join, "--token", "open-barley"), secure...), "the node requires the token"},
+		"no token":                    {append(join, secure...), "the node requires the cluster token; set --token-file"},
+		"wrong token":                 {append(append(join, "--token", "open-barley"), secure...), "requires the cluster token"},
 		"no TLS":                      {append(join, "--token", "open-sesame"), "the node requires TLS; start this node with --tls-cert, --tls-key and --tls-ca"},
 		"listens only on loopback":    {append(join, "--advertise", "n1:8000"), "other machines cannot reach it; add --listen"},
 		"name not in the certificate": {append(secure, "--advertise", "n77:8000"), "other nodes dial n77:8000 and would refuse this certificate"},

@@ -87,7 +87,7 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 	}, logger)
 	stopped := func(err error) error {
 		if errors.Is(err, context.Canceled) {
-			logger.Info("stopped before a node of a cluster answered", "join", o.join)
+			logger.Info("stopped before any cluster member responded", "join", o.join)
 			return nil
 		}
 		return err
@@ -125,7 +125,7 @@ func (j *joiner) checkData(ctx context.Context, pods *statefulSet, found wal.Rec
 	}
 	// If a crash interrupted joining, --join may name only this pod, and findCluster has not added the other pods.
 	if pods != nil && len(j.joins) == 0 && !known.IsVoter(found.Identity.ID) && !pods.addPods(ctx) {
-		return fmt.Errorf("cannot join the cluster: --join %s names only this pod, and the number of other pods is unknown", j.join)
+		return fmt.Errorf("cannot join the cluster: --join %s lists only this pod, and the number of other pods is unknown", j.join)
 	}
 	if len(j.joins) > 0 && found.Identity.Cluster != 0 {
 		if err := j.checkCluster(ctx, found.Identity, known); err != nil {
@@ -140,7 +140,7 @@ func (j *joiner) checkData(ctx context.Context, pods *statefulSet, found wal.Rec
 func checkLevel(entries []raft.Entry) error {
 	for _, e := range entries {
 		if needs := kv.Level(e.Data); e.Type == raft.EntryCommand && needs > format.Latest {
-			return &format.NewerError{What: fmt.Sprintf("entry %d of the log", e.Index), Needs: needs, Has: format.Latest}
+			return &format.NewerError{What: fmt.Sprintf("log entry %d", e.Index), Needs: needs, Has: format.Latest}
 		}
 	}
 	return nil
@@ -163,10 +163,10 @@ func openLog(o options, findCluster func() (bool, error), logger *slog.Logger) (
 		return nil, found, errors.Join(err, log.Close())
 	}
 	if len(found.Foreign) > 0 {
-		logger.Warn("the data directory has files that do not belong to this node; move them to another directory", "data", o.data, "files", found.Foreign)
+		logger.Warn("the data directory contains files that don't belong to this node; move them elsewhere", "data", o.data, "files", found.Foreign)
 	}
 	if found.Torn > 0 {
-		logger.Warn("removed an unfinished write from the end of the log", "bytes", found.Torn)
+		logger.Warn("removed a torn write from the end of the log", "bytes", found.Torn)
 	}
 	if found.Identity.Cluster != 0 && found.HardState.Term == 0 { // a crash interrupted the first start of the cluster
 		return startCluster(log, found.Identity.Cluster, o.advertise, logger)

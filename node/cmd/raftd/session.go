@@ -44,7 +44,7 @@ func newSession(command string, args []string, stdout, stderr io.Writer) *sessio
 	s := &session{flags: flag.NewFlagSet("raftd "+command, flag.ContinueOnError), args: args, stdout: stdout, stderr: stderr, timeout: 10 * time.Second}
 	s.remote.flags(s.flags)
 	for _, name := range variableFlags {
-		s.flags.Lookup(name).Usage += "; also from " + variableOf(name)
+		s.flags.Lookup(name).Usage += "; env " + variableOf(name)
 	}
 	return s
 }
@@ -52,11 +52,11 @@ func newSession(command string, args []string, stdout, stderr io.Writer) *sessio
 // spellsNodes gives --nodes a second name.
 func (s *session) spellsNodes(synonym string) {
 	s.synonym = synonym
-	s.flags.Var(s.flags.Lookup("nodes").Value, synonym, "the same as --nodes `URL`")
+	s.flags.Var(s.flags.Lookup("nodes").Value, synonym, "alias for --nodes `URL`")
 }
 
 func (s *session) printsJSON() {
-	s.flags.BoolVar(&s.json, "json", false, "print one JSON object in each line")
+	s.flags.BoolVar(&s.json, "json", false, "print one JSON object per line")
 }
 
 func (s *session) isGiven(name string) (given bool) {
@@ -68,10 +68,10 @@ func (s *session) warn(err error) { fmt.Fprintf(s.stderr, "raftd: warning: %v\n"
 
 // request is run for a command that needs an answer within --timeout.
 func (s *session) request(synopsis string, least, most int, do func(context.Context) error) error {
-	s.flags.DurationVar(&s.timeout, "timeout", s.timeout, "how long to try")
+	s.flags.DurationVar(&s.timeout, "timeout", s.timeout, "how long to keep retrying")
 	return s.run(synopsis, least, most, func() error {
 		if s.timeout <= 0 {
-			return misused("--timeout %v must be above zero", s.timeout)
+			return misused("--timeout %v must be positive", s.timeout)
 		}
 		ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
 		defer cancel()
@@ -90,9 +90,9 @@ func (s *session) run(synopsis string, least, most int, do func() error) error {
 	case err != nil:
 		return err
 	case emptyFlag(s.flags) != "":
-		return misused("--%s is empty: add a value, or remove the flag", emptyFlag(s.flags))
+		return misused("--%s is empty: give it a value, or remove the flag", emptyFlag(s.flags))
 	case len(s.operands) < least || len(s.operands) > most:
-		return misused("use %s %s", s.flags.Name(), synopsis)
+		return misused("usage: %s %s", s.flags.Name(), synopsis)
 	}
 	err = s.connect()
 	if err != nil {
@@ -115,11 +115,11 @@ func (s *session) parse() error {
 		return parseCommand(s.flags, flags, s.stdout, s.stderr)
 	}
 
-	const advice = "put -- before operands that begin with a dash"
+	const advice = "put -- before arguments that start with a dash"
 	err := parseCommand(s.flags, flags, io.Discard, s.stderr)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		return misused("-h and --help allow no operand, so nothing was done; %s", advice)
+		return misused("-h and --help take no arguments, so nothing was done; %s", advice)
 	case err != nil && s.dashes < 0 && strings.HasPrefix(err.Error(), flagNotKnown):
 		return misused("%v; %s", err, advice)
 	}
@@ -155,7 +155,7 @@ func (s *session) connect() error {
 	nodesFlag := "nodes"
 	if s.isGiven(s.synonym) {
 		if s.isGiven("nodes") {
-			return fmt.Errorf("--%s is another name of --nodes: give only one of them", s.synonym)
+			return fmt.Errorf("--%s is an alias for --nodes: give only one of them", s.synonym)
 		}
 		nodesFlag = s.synonym
 	}
@@ -167,9 +167,9 @@ func (s *session) connect() error {
 		case !set, s.isGiven(name):
 		case name == "token-file" && tokenGiven, name == "nodes" && s.isGiven(s.synonym):
 		case value == "":
-			return fmt.Errorf("the variable %s is empty: give it a value, or unset it", variableOf(name))
+			return fmt.Errorf("environment variable %s is empty: give it a value, or unset it", variableOf(name))
 		case name == "token-file" && os.Getenv(tokenVariable) != "":
-			return fmt.Errorf("the variables %s and %s exclude each other", tokenVariable, variableOf(name))
+			return fmt.Errorf("environment variables %s and %s are mutually exclusive", tokenVariable, variableOf(name))
 		default:
 			_ = s.flags.Set(name, value) // a string is always valid
 		}
@@ -204,9 +204,9 @@ func (s *session) explain(err error) error {
 	case e.Status == http.StatusUnauthorized && e.Code != "http_401" && errors.Unwrap(e) == nil:
 		return errors.New(tokenRefusal(len(s.tokens.tokens) > 0))
 	case e.Code == "forbidden":
-		return fmt.Errorf("the node refused this token, because it has too few rights: %s", e.Message)
+		return fmt.Errorf("permission denied: %s", e.Message)
 	case e.Code == "http_400":
-		return fmt.Errorf("%w; if the nodes require TLS, use https://, and name the CA of the cluster with --tls-ca", err)
+		return fmt.Errorf("%w; if the nodes require TLS, use https://, and pass the cluster's CA with --tls-ca", err)
 	case e.Status == 0 && handshake != nil:
 		return fmt.Errorf("%w%s", err, adviceFor(*handshake))
 	}

@@ -29,9 +29,9 @@ func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
 		case slices.Contains(listFlags, f.Name):
 			err = flags.Set(f.Name, strings.Join(values, ","))
 		case f.Name == "token": // a secret
-			warnings = append(warnings, fmt.Sprintf("--token is given %d times; only the last value counts", len(values)))
+			warnings = append(warnings, fmt.Sprintf("--token was given %d times; using the last value", len(values)))
 		default:
-			warnings = append(warnings, fmt.Sprintf("--%s is given %d times; only the last value counts: %s", f.Name, len(values), values[len(values)-1]))
+			warnings = append(warnings, fmt.Sprintf("--%s was given %d times; using the last value: %s", f.Name, len(values), values[len(values)-1]))
 		}
 		read := flags.Lookup("nodes") != nil && slices.Contains(variableFlags, f.Name)
 		if w := ignoredVariable(f.Name, given); w != "" && !read {
@@ -40,11 +40,11 @@ func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
 	})
 	for _, o := range overrides {
 		if given[o[0]] != nil && given[o[1]] != nil {
-			warnings = append(warnings, fmt.Sprintf("--%s has no effect, because --%s is given", o[0], o[1]))
+			warnings = append(warnings, fmt.Sprintf("--%s has no effect because --%s is set", o[0], o[1]))
 		}
 	}
 	if given["memory"] != nil && os.Getenv("GOMEMLIMIT") != "" {
-		warnings = append(warnings, "the variable GOMEMLIMIT has no effect, because --memory is given")
+		warnings = append(warnings, "environment variable GOMEMLIMIT has no effect because --memory is set")
 	}
 	return warnings, err
 }
@@ -59,7 +59,7 @@ func (o *options) loweredFlags(l limits) (warnings []string) {
 		{"snapshot-bytes", o.snapshotBytes, snapshotBytesDefault, l.snapshot},
 	} {
 		if f.value != f.standard && f.used < f.value {
-			warnings = append(warnings, fmt.Sprintf("--%s %d is too large for the memory or the disk of this node, which uses %d", f.name, f.value, f.used))
+			warnings = append(warnings, fmt.Sprintf("--%s %d is too large for this node's memory or disk; using %d", f.name, f.value, f.used))
 		}
 	}
 	return warnings
@@ -100,11 +100,11 @@ func ignoredVariable(flagName string, given map[string][]string) string {
 	case !set, slices.Contains(given[flagName], value):
 		return ""
 	case name == tokenVariable && (given["token"] != nil || given["token-file"] != nil):
-		return "the variable " + name + " has no effect, because --token or --token-file is given"
+		return "environment variable " + name + " has no effect because --token or --token-file is set"
 	case given[flagName] != nil:
-		return fmt.Sprintf("the variable %s has no effect, because --%s is given", name, flagName)
+		return fmt.Sprintf("environment variable %s has no effect because --%s is set", name, flagName)
 	case name != tokenVariable:
-		return fmt.Sprintf("the variable %s has no effect; use the flag --%s", name, flagName)
+		return fmt.Sprintf("environment variable %s has no effect; use --%s", name, flagName)
 	}
 	return ""
 }

@@ -17,14 +17,14 @@ func TestRepeatedJoinFlagsAreOneList(t *testing.T) {
 
 func TestEachSettingWithoutEffectGetsAWarning(t *testing.T) {
 	for _, c := range []struct{ args, variable, says string }{
-		{"--data a --data b", "", "--data is given 2 times; only the last value counts: b"},
-		{"--join a:1 --bootstrap --bootstrap=false", "", "--bootstrap is given 2 times; only the last value counts: false"},
-		{"--token secret1 --token secret2", "", "--token is given 2 times; only the last value counts"},
-		{"--port 1 --listen 127.0.0.1:2", "", "--port has no effect, because --listen is given"},
-		{"--token secret1", "RAFTD_TOKEN=secret2", "the variable RAFTD_TOKEN has no effect, because --token or --token-file is given"},
-		{"--join b:1", "RAFTD_JOIN=a:1", "the variable RAFTD_JOIN has no effect, because --join is given"},
+		{"--data a --data b", "", "--data was given 2 times; using the last value: b"},
+		{"--join a:1 --bootstrap --bootstrap=false", "", "--bootstrap was given 2 times; using the last value: false"},
+		{"--token secret1 --token secret2", "", "--token was given 2 times; using the last value"},
+		{"--port 1 --listen 127.0.0.1:2", "", "--port has no effect because --listen is set"},
+		{"--token secret1", "RAFTD_TOKEN=secret2", "environment variable RAFTD_TOKEN has no effect because --token or --token-file is set"},
+		{"--join b:1", "RAFTD_JOIN=a:1", "environment variable RAFTD_JOIN has no effect because --join is set"},
 		{"--join a:1", "RAFTD_JOIN=a:1", ""},
-		{"--memory 1GiB", "GOMEMLIMIT=100MiB", "the variable GOMEMLIMIT has no effect, because --memory is given"},
+		{"--memory 1GiB", "GOMEMLIMIT=100MiB", "environment variable GOMEMLIMIT has no effect because --memory is set"},
 		{"--join a:1 --join b:1", "RAFTD_PORT=tcp://10.0.0.1:8000", ""},
 	} {
 		t.Run(c.args+" "+c.variable, func(t *testing.T) {

@@ -84,7 +84,7 @@ func TestOneNameWithoutANumberOfNodesStartsNoCluster(t *testing.T) {
 			launch(t, other, t.TempDir(), "--join", "kv:8000", "--bootstrap", "--peer-proxy", proxy)
 		}
 		said, err := command(t, "--listen", address, "--data", "new", "--join", "kv:8000", "--bootstrap", "--peer-proxy", proxy, "--join-timeout", "3s")
-		if err == nil || !strings.Contains(said, "kv:8000 may lead to several nodes") || !strings.Contains(said, "--bootstrap-expect") {
+		if err == nil || !strings.Contains(said, "kv:8000 may resolve to several nodes") || !strings.Contains(said, "--bootstrap-expect") {
 			t.Errorf("with %d other nodes, the node ended with %v, want an error that names --bootstrap-expect:\n%s", others, err, said)
 		}
 	}
@@ -108,7 +108,7 @@ func TestAFirstNodeOnAnOldCopyNeverLeadsAlone(t *testing.T) {
 		n.kill()
 	}
 	copied := launch(t, first.address, backup, "--join", all) // the other nodes are down
-	copied.awaitRefusal("starting", "waits for a member of its cluster")
+	copied.awaitRefusal("starting", "waiting for a cluster member")
 	if status, _ := copied.request("PUT", "/y", "lost"); status != 503 {
 		t.Errorf("the node on the old copy answers a write with status %d, want 503", status)
 	}
@@ -144,7 +144,7 @@ func TestANodeOnAnOldCopyDoesNotTrustOneNameThatLeadsToItself(t *testing.T) {
 	first := start(t, "", t.TempDir())
 	first.stop()
 	copied := launch(t, first.address, first.copyData(), "--join", "kv:8000", "--peer-proxy", oneName(t, []string{first.address}))
-	copied.awaitRefusal("starting", "kv:8000 may lead to several nodes")
+	copied.awaitRefusal("starting", "kv:8000 may resolve to several nodes")
 }
 
 // A volume that is rolled back keeps the creation times of its files, so the node cannot tell that it runs on a copy. The other node answers

@@ -38,7 +38,7 @@ type startupServer struct {
 const answersOfSharedName = 10
 
 // allMustRun continues the message of a waiting node that has --bootstrap.
-const allMustRun = "; a new cluster starts only when all nodes in --join run"
+const allMustRun = "; bootstrapping requires every node in --join to be running"
 
 // lent is the listener of the HTTP server in startupServer. Close keeps the port open for the server of the node.
 type lent struct{ *net.TCPListener }
@@ -165,7 +165,7 @@ func (s *startupServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != server.IdentityPath {
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		message := "this node is starting and waits for a member of its cluster to answer"
+		message := "this node is starting and is waiting for a cluster member to respond"
 		if mayFound {
 			message += allMustRun
 		}

@@ -62,7 +62,7 @@ func (s *statefulSet) addPods(ctx context.Context) bool {
 	pods, err := s.readPods(ctx)
 	s.counted, s.pods = time.Now(), pods
 	if err != nil {
-		s.logger.Warn("cannot read the size of the StatefulSet; until this works, this node can join a cluster but not start one", "error", err)
+		s.logger.Warn("cannot read the StatefulSet's size; until it can, this node can join a cluster but not bootstrap one", "error", err)
 		return false
 	}
 	s.joins = slices.Clone(s.listed)
@@ -87,7 +87,7 @@ func (s *statefulSet) explainWait(last error) error {
 	})
 	switch {
 	case errors.Is(last, founding.ErrNoFounder) && s.bootstrap && !s.listsItself:
-		return fmt.Errorf("%w. A pod starts a new cluster only if --join lists its --advertise address, %s", last, s.advertise)
+		return fmt.Errorf("%w. A pod bootstraps a cluster only if --join lists its --advertise address, %s", last, s.advertise)
 	case s.pods.replicas == 0 || len(missing) == 0:
 		return last
 	case s.pods.start > 0:
@@ -107,7 +107,7 @@ func (s *statefulSet) prepareStop(n *node.Node) {
 		pods, err = s.readPods(ctx)
 	}
 	if err != nil { // for example, because the StatefulSet is being deleted
-		s.logger.Warn("cannot read the size of the StatefulSet; this node stops and remains a member", "error", err)
+		s.logger.Warn("cannot read the StatefulSet's size; stopping without leaving the cluster", "error", err)
 		return
 	}
 	if pods.replicas == 0 { // the whole cluster stops, so every node must stay a member and keep its data
@@ -122,7 +122,7 @@ func (s *statefulSet) prepareStop(n *node.Node) {
 			s.leaveCluster(ctx, n)
 		}
 		if !s.removed && !pause(ctx) {
-			s.logger.Warn("this node must stop now and remains a member, although the other nodes have no quorum or lack its data", "waited", leaveTimeout, "advice", leaveAdvice)
+			s.logger.Warn("stopping without leaving the cluster, although the other nodes have no quorum or lack this node's data", "waited", leaveTimeout, "advice", leaveAdvice)
 			return
 		}
 	}
@@ -229,23 +229,23 @@ func (s *statefulSet) followReplicas(ctx context.Context, n *node.Node) error {
 func (s *statefulSet) removeWithoutPod(ctx context.Context, n *node.Node, member raft.Member, ordinal int, voters []string) {
 	pods, err := s.readPods(ctx)
 	if err != nil {
-		s.logger.Warn("cannot read the size of the StatefulSet; a member that does not answer stays in the cluster", "member", member.Address, "error", err)
+		s.logger.Warn("cannot read the StatefulSet's size; keeping an unresponsive member in the cluster", "member", member.Address, "error", err)
 		return
 	}
 	if pods.contains(ordinal) || pods.replicas == 0 {
 		return // the pod will start again: Kubernetes restarts it, or an operator scales the StatefulSet up from 0
 	}
 	if !s.canSpare(pods, voters) {
-		s.logger.Warn("a member seems to have no pod any more, but stays in the cluster until the remaining pods have its data", "member", member.Address, "pods", pods.String(), "advice", leaveAdvice)
+		s.logger.Warn("a member's pod seems to be gone; keeping the member until the remaining pods have its data", "member", member.Address, "pods", pods.String(), "advice", leaveAdvice)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, scaleInterval)
 	defer cancel()
 	if _, err = n.ChangeMembership(ctx, raft.Change{Type: raft.Remove, Member: member}); err != nil {
-		s.logger.Warn("cannot remove a member that has no pod any more", "member", member.Address, "pods", pods.String(), "error", err)
+		s.logger.Warn("cannot remove a member whose pod is gone", "member", member.Address, "pods", pods.String(), "error", err)
 		return
 	}
-	s.logger.Info("removed a member that has no pod any more", "member", member.Address, "pods", pods.String())
+	s.logger.Info("removed a member whose pod is gone", "member", member.Address, "pods", pods.String())
 }
 
 const removedName = wal.RemovedName
@@ -259,7 +259,7 @@ func (s *statefulSet) deleteData() error {
 	} else if err != nil {
 		return err
 	}
-	s.logger.Info("deleting the data, because this node was removed from its cluster", "data", s.data)
+	s.logger.Info("deleting the data because this node was removed from its cluster", "data", s.data)
 	if err := (vfs.OS{}).SyncDir(s.data); err != nil {
 		return err
 	}

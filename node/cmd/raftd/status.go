@@ -62,7 +62,7 @@ func oneCluster(statuses []nodeStatus) error {
 	}
 
 	if len(slices.Compact(clusters)) > 1 {
-		return fmt.Errorf("the addresses lead to different clusters: %s; list only one cluster, or replace the node that has lost its data", strings.Join(found, ", "))
+		return fmt.Errorf("the addresses belong to different clusters: %s; list only one cluster, or replace the node that lost its data", strings.Join(found, ", "))
 	}
 	return nil
 }
@@ -215,7 +215,7 @@ func (s *session) printLines(objects []json.RawMessage) error {
 
 // health executes raftd health, which succeeds if each node is alive, or ready. It is the health check of docker-compose.yml.
 func health(s *session) error {
-	ready := s.flags.Bool("ready", false, "check whether the nodes can serve requests, not only whether they run")
+	ready := s.flags.Bool("ready", false, "check readiness (the node can serve requests) instead of liveness")
 	s.spellsNodes("url")
 	s.timeout = 2 * time.Second
 

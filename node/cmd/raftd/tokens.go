@@ -31,7 +31,7 @@ func mainTokens(token, file string) (tokenSource, error) {
 	variable, set := os.LookupEnv(tokenVariable)
 	switch {
 	case token != "" && file != "":
-		return tokenSource{}, errors.New("--token and --token-file exclude each other")
+		return tokenSource{}, errors.New("--token and --token-file are mutually exclusive")
 	case file != "":
 		return openTokenFile("--token-file", file)
 	case token != "":
@@ -39,11 +39,11 @@ func mainTokens(token, file string) (tokenSource, error) {
 	case !set:
 		return tokenSource{}, nil
 	case variable == "":
-		return tokenSource{}, fmt.Errorf("the variable %s is empty: give it a value, or unset it", tokenVariable)
+		return tokenSource{}, fmt.Errorf("environment variable %s is empty: give it a value, or unset it", tokenVariable)
 	}
 
 	var err error
-	source := tokenSource{name: "the variable " + tokenVariable}
+	source := tokenSource{name: "environment variable " + tokenVariable}
 	source.tokens, err = source.parse(variable)
 	return source, err
 }
@@ -85,7 +85,7 @@ func (s tokenSource) parse(text string) (tokens []string, err error) {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		case token == "":
 		case !strings.HasSuffix(line, "\n") && s.isCutOff(token):
-			return nil, fmt.Errorf("%s %s ends in the middle of a token; if the token is complete, add a line end", s.name, s.file)
+			return nil, fmt.Errorf("%s %s ends in the middle of a token; if the token is complete, add a trailing newline", s.name, s.file)
 		default:
 			tokens = append(tokens, token)
 		}
@@ -98,7 +98,7 @@ func (s tokenSource) parse(text string) (tokens []string, err error) {
 	// Whoever comments out a token that has leaked must not create one that is easy to guess. A single token is no comment.
 	looksLikeComment := func(token string) bool { return strings.HasPrefix(token, "#") }
 	if len(tokens) > 1 && slices.ContainsFunc(tokens, looksLikeComment) {
-		return nil, fmt.Errorf("%s has several lines, and one begins with #; remove it, because each line is a token", s.name)
+		return nil, fmt.Errorf("%s has a line that starts with #; remove it, because every line is a token", s.name)
 	}
 	return tokens, nil
 }
@@ -133,7 +133,7 @@ func (s tokenSource) readSettled(ctx context.Context) ([]string, error) {
 
 func checkToken(token string) error {
 	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return errors.New("the token must consist of visible ASCII characters without spaces, because an HTTP header carries the token")
+		return errors.New("the token must be visible ASCII without spaces, because it is sent in an HTTP header")
 	}
 	return nil
 }
@@ -158,11 +158,11 @@ func (o *options) readTokens() error {
 	case errAll != nil && !fromFile:
 		return usageError{errAll}
 	case hasMain && o.open: // otherwise, the node would be open on the day on which its token is missing
-		return misused("--open (RAFTD_OPEN) and %s exclude each other: remove --open to require the token", all.name)
+		return misused("--open (RAFTD_OPEN) and %s are mutually exclusive: remove --open to require the token", all.name)
 	case !hasMain && o.rightsFile != "":
-		return misused("--rights-file needs --token-file, because without it every caller has all rights")
+		return misused("--rights-file requires --token-file; without it, every caller has full access")
 	case !hasMain && o.appTokenFile+o.readTokenFile != "":
-		return misused("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
+		return misused("--app-token-file and --read-token-file require --token-file; without it, every caller has full access")
 	}
 
 	app, errApp := openTokenFile("--app-token-file", o.appTokenFile)
@@ -183,7 +183,7 @@ func (n nodeTokens) apply(to *server.Tokens) error {
 	for i, first := range n.lists {
 		for _, second := range n.lists[i+1:] {
 			if slices.ContainsFunc(first.tokens, func(token string) bool { return slices.Contains(second.tokens, token) }) {
-				return fmt.Errorf("%s and %s have the same token, but need different tokens, because they give different rights",
+				return fmt.Errorf("%s and %s have the same token; they grant different permissions, so their tokens must differ",
 					first.name, second.name)
 			}
 		}

@@ -27,7 +27,7 @@ const (
 func newInvalidFilesMetric() prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "raftd_token_files_invalid",
-		Help: "Files with tokens or rights that the node cannot load. Their tokens stop working after 10 seconds.",
+		Help: "Token or rights files that the node cannot load. Their tokens stop working after 10 seconds.",
 	})
 }
 

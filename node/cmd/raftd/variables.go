@@ -21,7 +21,7 @@ func flagsFromVariables(flags *flag.FlagSet, args []string) ([]string, error) {
 		return nil, nil // parse explains the error, or prints the help
 	}
 	if os.Getenv(variableOf("nodes")) != "" && given["join"] == nil {
-		return nil, misused("the variable RAFTD_NODES is for commands such as raftd get, and a node would start a new cluster beside these nodes: add --join, or unset the variable")
+		return nil, misused("environment variable RAFTD_NODES is for client commands such as raftd get; this node would bootstrap a separate cluster instead of joining those nodes: add --join, or unset the variable")
 	}
 
 	var names, added []string
@@ -35,13 +35,13 @@ func flagsFromVariables(flags *flag.FlagSet, args []string) ([]string, error) {
 		switch {
 		case !set, given[name] != nil, name == "token", name == "token-file" && given["token"] != nil:
 		case !slices.Contains(nodeVariableFlags, name):
-			return nil, misused("a node does not read the variable %s: use the flag --%s, or unset the variable", variable, name)
+			return nil, misused("a node does not read the environment variable %s: use --%s, or unset the variable", variable, name)
 		case value == "":
-			return nil, misused("the variable %s is empty: give it a value, or unset it", variable)
+			return nil, misused("environment variable %s is empty: give it a value, or unset it", variable)
 		case name == "open" && notBool != nil:
-			return nil, misused("the variable %s must be true or false", variable)
+			return nil, misused("environment variable %s must be true or false", variable)
 		case name == "token-file" && hasToken:
-			return nil, misused("the variables %s and %s exclude each other", tokenVariable, variable)
+			return nil, misused("environment variables %s and %s are mutually exclusive", tokenVariable, variable)
 		default:
 			added = append(added, "--"+name+"="+value)
 		}

@@ -30,4 +30,4 @@ var (
 )
 
 // ErrAbandoned means that the command did not enter the log, because its caller has gone, or has waited longer than its timeout.
-var ErrAbandoned = errors.New("node: the caller has gone or waited longer than its timeout, so the command was not proposed")
+var ErrAbandoned = errors.New("node: the caller disconnected or timed out, so the command was not proposed")

@@ -13,7 +13,7 @@ import (
 var ErrMemberTooOld = errors.New("node: a member runs an older release")
 
 func memberTooOld(m raft.Member, has, needs format.Level) error {
-	return fmt.Errorf("%w: the request needs format level %d on every member, and %s has level %d: install a newer raftd there, or remove it from the cluster",
+	return fmt.Errorf("%w: the request needs format level %d on every member, but %s has level %d: upgrade raftd there, or remove it from the cluster",
 		ErrMemberTooOld, needs, m.Address, has)
 }
 
@@ -33,7 +33,7 @@ func (f *formats) init(config *Config) error {
 	}
 	for _, e := range config.PersistentState.Entries {
 		if needs := f.level(e); needs > f.machine.FormatLevel() {
-			return &format.NewerError{What: fmt.Sprintf("entry %d of the log", e.Index), Needs: needs, Has: f.machine.FormatLevel()}
+			return &format.NewerError{What: fmt.Sprintf("log entry %d", e.Index), Needs: needs, Has: f.machine.FormatLevel()}
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 
 // ErrNoMajority means that the leader refused to remove a member, because the cluster would stop. The error text lists the
 // addresses of the remaining voters that do not reply.
-var ErrNoMajority = errors.New("node: no majority of the remaining voters replies")
+var ErrNoMajority = errors.New("node: no majority of the remaining voters is responding")
 
 // waitingRemoval is a removal that the Driver has not proposed yet; see Driver.Change.
 type waitingRemoval struct {

@@ -11,7 +11,7 @@ import (
 // states of the nodes stay equal, whatever their budgets are.
 
 // ErrMemoryFull means that the command did not enter the log, because the state could outgrow MemoryBudget.State.
-var ErrMemoryFull = errors.New("node: the memory for data is full: only commands that add no data are accepted")
+var ErrMemoryFull = errors.New("node: data has reached its memory limit: only commands that add no data are accepted")
 
 // MemoryBudget limits the memory of a node, in bytes. A field that is zero sets no limit, except for CatchUp.
 type MemoryBudget struct {

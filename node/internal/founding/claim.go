@@ -19,8 +19,8 @@ func IsLone(c raft.Configuration, index raft.Index) bool { return index == 1 && 
 
 // ClaimError returns the reason why a lone founder at this address stops after a Sighting that claims it.
 func ClaimError(address string, s Sighting) error {
-	return fmt.Errorf("this node is the only member of a new cluster, but cluster %v has a member at its address %s, and clients must not use two clusters. "+
-		"If the data of that member is missing here, mount its volume or name its directory with --data. "+
-		"If it is lost, remove the member at %s, empty this data directory, and start this node with --join %[3]s. "+
+	return fmt.Errorf("this node is the only member of a new cluster, but cluster %v already has a member at its address %s, which would split clients across two clusters. "+
+		"If that member's data is just missing here, mount its volume or point --data at it. "+
+		"If the data is lost, remove the member via %s, empty this data directory, and start this node with --join %[3]s. "+
 		"To keep the new cluster, remove the member there, or stop the other cluster", s.Cluster, address, s.Address)
 }

@@ -32,15 +32,15 @@ func (s *Search) enough() error {
 	expects := s.Expect > 1 // a single node has nothing to wait for, so 1 says nothing about a shared name
 	switch {
 	case expects && found < s.Expect:
-		return namesError("found %d of the %d nodes that --bootstrap-expect requires: start the others, and let --join lead to all of them", found, s.Expect)
+		return namesError("found %d of the %d nodes that --bootstrap-expect requires: start the others, and make sure --join resolves to all of them", found, s.Expect)
 	case shared == "" || s.fault == countsNothing:
 		return nil
 	case !expects && (listed < 2 || found > wanted):
-		return namesError("%s may lead to several nodes (found %d): on all nodes, list the --advertise addresses of all nodes in --join, or add --bootstrap-expect with their number", shared, found)
+		return namesError("%s may resolve to several nodes (found %d): on every node, list all --advertise addresses in --join, or set --bootstrap-expect to the number of nodes", shared, found)
 	case !expects && found < wanted:
-		return namesError("--join has %d names, but they lead to %d nodes only: list each node once, with its address in --advertise", listed, found)
+		return namesError("--join has %d names, but they resolve to only %d nodes: list each node once, by its --advertise address", listed, found)
 	case s.names[shared].answers < s.Repeat:
-		return namesError("%s is not the --advertise address of the node that answers there; waiting whether other nodes answer too", shared)
+		return namesError("%s is not the --advertise address of the node that responded there; waiting to see if other nodes respond too", shared)
 	}
 	return nil
 }

@@ -71,9 +71,9 @@ func New(o Options) *Search {
 }
 
 // ErrNoFounder means that all nodes search for a cluster, and none of them may found one.
-var ErrNoFounder = errors.New("no node of a cluster has answered, and none may start one")
+var ErrNoFounder = errors.New("no cluster member has responded, and no node is allowed to bootstrap")
 
-var errNotAsked = errors.New("not all nodes in --join were asked yet")
+var errNotAsked = errors.New("not all nodes in --join have been contacted yet")
 
 // Report returns what this process tells others.
 func (s *Search) Report() Report {
@@ -132,7 +132,7 @@ func (s *Search) Hear(asked string, r Report, err error) {
 		s.nodes[r.Address] = r
 		delete(s.silent, r.Address)
 		if known && r.Address != asked {
-			s.silent[asked] = fmt.Errorf("the node at %s has --advertise %s now", asked, r.Address)
+			s.silent[asked] = fmt.Errorf("the node at %s now advertises %s", asked, r.Address)
 		}
 	}
 }
@@ -177,14 +177,14 @@ func (s *Search) Decide() (Verdict, error) {
 		return Wait, ErrNoFounder
 	}
 	if founder != s.Address {
-		return Wait, fmt.Errorf("%s starts the cluster", founder)
+		return Wait, fmt.Errorf("%s is bootstrapping the cluster", founder)
 	}
 	for _, address := range slices.Sorted(maps.Keys(s.nodes)) {
 		r := s.nodes[address]
 		if r.Choice == s.choice || s.fault == lowestFounds {
 			continue
 		}
-		return Wait, fmt.Errorf("%s has not agreed yet that this node starts the cluster. If this lasts, it has not reached this node at %s: "+
+		return Wait, fmt.Errorf("%s has not yet agreed to let this node bootstrap the cluster. If this persists, it cannot reach this node at %s: "+
 			"check --listen, --advertise and firewalls, and use the same --join on all nodes", address, s.Address)
 	}
 	s.founded = true
@@ -196,14 +196,14 @@ func (s *Search) decideReturn() (Verdict, error) {
 	for _, address := range s.Members() {
 		switch r := s.nodes[address]; {
 		case r.Cluster != s.Cluster:
-			return Wait, fmt.Errorf("%w, and clients must not use two clusters: %s belongs to cluster %s, but this directory to cluster %s. "+
-				"To keep its data, name only nodes of its cluster in --join. To join the other cluster, empty the directory", ErrCopied, address, r.Cluster, s.Cluster)
+			return Wait, fmt.Errorf("%w, which would split clients across two clusters: %s belongs to cluster %s, but this directory belongs to cluster %s. "+
+				"To keep its data, list only nodes of its cluster in --join. To join the other cluster, empty the directory", ErrCopied, address, r.Cluster, s.Cluster)
 		case !r.Removed && !slices.Contains(s.Expelled, r.ID):
 			return Wait, fmt.Errorf("%w: %s belongs to the same cluster, but joined it later. %s", ErrCopied, address, copyAdvice)
 		}
 	}
 	if err := s.unanswered(); err != nil && s.fault != returnsAlone {
-		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later, so all nodes in --join must answer first. If a node no longer exists, remove it from --join: %w", ErrCopied, err)
+		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later, so all nodes in --join must respond first. If a node no longer exists, remove it from --join: %w", ErrCopied, err)
 	}
 	if err := s.enough(); err != nil && s.fault != returnsAlone {
 		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later. If it is the only node, start it without --join and --bootstrap-expect: %w", ErrCopied, err)
@@ -215,13 +215,13 @@ func (s *Search) decideReturn() (Verdict, error) {
 // ErrCopied means that a node on a copied directory must not lead alone.
 var ErrCopied = errors.New("this data directory is an older copy")
 
-const copyAdvice = "To return as a new node, remove this node with DELETE /__pyraft/peer/ADDRESS at another node, empty its data directory and start it with --join. " +
-	"If the other nodes have no leader, keep this directory, and start all members; only if there is still no leader, run raftd recover on the node with the newest data"
+const copyAdvice = "To rejoin as a new node, remove this node with DELETE /__pyraft/peer/ADDRESS on another node, empty its data directory and start it with --join. " +
+	"If the other nodes have no leader, keep this directory and start all members; as a last resort, run raftd recover on the node with the newest data"
 
 // unanswered returns why this process must not found a cluster yet: a node has not answered, and it might have the data of a cluster.
 func (s *Search) unanswered() error {
 	if s.double {
-		return fmt.Errorf("another node answers at %s: --advertise must lead to this node only", s.Address)
+		return fmt.Errorf("another node responds at %s: --advertise must resolve to this node only", s.Address)
 	}
 	for _, n := range s.Names {
 		if err := s.names[n].err; err != nil {
@@ -230,20 +230,20 @@ func (s *Search) unanswered() error {
 	}
 	for _, address := range s.group {
 		if _, known := s.nodes[address]; !known && s.fault != forgets {
-			return fmt.Errorf("this node found %s before it restarted, and must reach it again. If this node no longer exists, empty the data directory", address)
+			return fmt.Errorf("this node found %s before it restarted, and must reach it again. If that node no longer exists, empty the data directory", address)
 		}
 	}
 	for _, address := range slices.Sorted(maps.Keys(s.nodes)) {
 		r := s.nodes[address]
 		if r.ID != "" && r.Cluster == "" && (s.Cluster == "" || s.fault == waitsForJoining) { // otherwise it may be waiting for this node
-			return fmt.Errorf("%s has a data directory and waits for its cluster. Start this cluster first, or empty the directory if it has none", address)
+			return fmt.Errorf("%s has a data directory and is waiting for its cluster. Start that cluster first, or empty the directory if it has none", address)
 		}
 		if err := s.silent[address]; err != nil {
 			return err
 		}
 		for _, other := range r.Nodes {
 			if _, known := s.nodes[other]; !known && other != s.Address && s.fault != ignoresOthers {
-				return fmt.Errorf("%s has found the node %s, but this node has not reached it", address, other)
+				return fmt.Errorf("%s has found node %s, but this node has not reached it", address, other)
 			}
 		}
 	}

@@ -16,10 +16,10 @@ func TestANodeWaitsForTheReasonThatItNames(t *testing.T) {
 		want    string
 	}{
 		"a node that does not answer":      {list("b"), "b", Report{}, errors.New("b is down"), "b is down"},
-		"a node that names no others":      {list("b"), "b", Report{Address: "b", Number: "1"}, nil, "b has not agreed yet"},
-		"another node at the same address": {list(), "a", searching("a"), nil, "another node answers at a"},
-		"one name that leads here":         {Options{Names: []string{"kv"}}, "kv", Report{Address: "a", Number: "2"}, nil, "or add --bootstrap-expect"},
-		"a node that has not agreed":       {list("b"), "b", searching("b"), nil, "b has not agreed yet"},
+		"a node that names no others":      {list("b"), "b", Report{Address: "b", Number: "1"}, nil, "b has not yet agreed"},
+		"another node at the same address": {list(), "a", searching("a"), nil, "another node responds at a"},
+		"one name that leads here":         {Options{Names: []string{"kv"}}, "kv", Report{Address: "a", Number: "2"}, nil, "or set --bootstrap-expect"},
+		"a node that has not agreed":       {list("b"), "b", searching("b"), nil, "b has not yet agreed"},
 	} {
 		c.options.Address, c.options.Number = "a", "2"
 		s := New(c.options)

@@ -43,11 +43,11 @@ func (r Receiver) Greet(h Hello) (status int, reason string) {
 	case h.To != r.ID:
 		return StatusStranger, fmt.Sprintf("this is node %v, not %v", r.ID, h.To)
 	case h.From == r.ID:
-		return StatusStranger, fmt.Sprintf("sender and receiver have the same id %v: two processes use the same data", h.From)
+		return StatusStranger, fmt.Sprintf("sender and receiver have the same id %v: two processes are using the same data", h.From)
 	case other:
 		return StatusStranger, fmt.Sprintf("this node is in cluster %v, not in %v; if cluster %[2]v was recovered or restored as cluster %[1]v, stop the node of the old cluster, empty its data directory and start it with --join", r.Cluster, h.Cluster)
 	case r.Cluster != 0 && r.HasRemoved:
-		return StatusRemoved, fmt.Sprintf("node %v was removed from this cluster and cannot return with the same id", h.From)
+		return StatusRemoved, fmt.Sprintf("node %v was removed from this cluster and cannot rejoin with the same id", h.From)
 	case r.Excluded:
 		return StatusStranger, "this node has left the cluster, because the other nodes exclude its data directory"
 	}

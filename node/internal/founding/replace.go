@@ -36,9 +36,9 @@ func Replace(ours raft.ClusterID, seen []Sighting, waited time.Duration) (Verdic
 	hanging := ""
 	for _, s := range seen {
 		if s.Cluster != 0 && s.Cluster != ours {
-			return Stop, fmt.Errorf("raftd restore or raftd recover has created cluster %v here, but the node at %s belongs to cluster %v, and clients must not use two clusters. "+
-				"To continue with the data of this node, stop all other nodes, move their data directories away, start this node first, and let the others join it. "+
-				"To continue with the other cluster, move the data directory of this node away, and start it with --join %[2]s", ours, s.Address, s.Cluster)
+			return Stop, fmt.Errorf("raftd restore or raftd recover created cluster %v here, but the node at %s belongs to cluster %v, which would split clients across two clusters. "+
+				"To continue with this node's data, stop all other nodes, move their data directories away, start this node first, and let the others join it. "+
+				"To continue with the other cluster, move this node's data directory away, and start it with --join %[2]s", ours, s.Address, s.Cluster)
 		}
 		if s.Hangs {
 			hanging = s.Address
@@ -46,7 +46,7 @@ func Replace(ours raft.ClusterID, seen []Sighting, waited time.Duration) (Verdic
 	}
 	switch {
 	case hanging != "" && waited >= HangPatience:
-		return Stop, fmt.Errorf("a program accepts connections at %s, where a node of the old cluster was, but does not answer; stop it, and start this node again", hanging)
+		return Stop, fmt.Errorf("a process at %s, the address of a node of the old cluster, accepts connections but does not respond; stop it, and restart this node", hanging)
 	case hanging != "" || waited < Patience:
 		return Wait, nil
 	}

@@ -60,7 +60,7 @@ const (
 )
 
 // ErrChange means that a Change exceeds a limit.
-var ErrChange = errors.New("lab: invalid change of the clock")
+var ErrChange = errors.New("lab: invalid clock change")
 
 // Validate returns nil, or an ErrChange that names the exceeded limit.
 func (b Change) Validate() error {

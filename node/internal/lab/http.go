@@ -113,7 +113,7 @@ func parseChange(query string) (change Change, err error) {
 				err = errors.New("the rate must not be 0")
 			}
 		default:
-			err = errors.New("unknown parameter; this route knows jump, offset and rate")
+			err = errors.New("unknown parameter; this route accepts jump, offset and rate")
 		}
 		if err != nil {
 			return change, fmt.Errorf("%s=%q: %w", name, all[0], err)

@@ -37,7 +37,7 @@ func readLevel(fsys vfs.FS, dir string) (format.Level, error) {
 		level, err = strconv.ParseUint(string(text), 10, 8)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("lineage: %s: %w; delete this file: the node learns its content from the other members", name, err)
+		return 0, fmt.Errorf("lineage: %s: %w; delete this file, and the node will rebuild it from the other members", name, err)
 	}
 	return format.Level(level), nil
 }

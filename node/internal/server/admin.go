@@ -46,7 +46,7 @@ func (a *adminHandler) takeSnapshot(x *exchange) *failure {
 	switch {
 	case taken, errors.Is(err, node.ErrNothingNew):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return pending("timeout", "the snapshot is still being written; when it is finished, GET /__pyraft/status shows the new snapshot index")
+		return pending("timeout", "the snapshot is still being written; GET /__pyraft/status will show the new snapshot index when it's done")
 	case refusal(err) != nil:
 		return refusal(err)
 	default:
@@ -90,12 +90,12 @@ func (a *adminHandler) transfer(x *exchange) *failure {
 	case err != nil:
 		return transferFailed(ctx, err)
 	case p.to != "" && leader != target.ID:
-		return refuse(http.StatusConflict, "other_leader", "the new leader is %s, not %s; a leader with a full disk transfers its leadership: see /readyz?verbose at %[2]s",
+		return refuse(http.StatusConflict, "other_leader", "the new leader is %s, not %s; a leader with a full disk gives up leadership: check /readyz?verbose on %[2]s",
 			nameOf(before.Configuration, leader), target.Address)
 	}
 	now, ok := a.awaitStatus(ctx, func(s node.Status) bool { return s.Leader == leader && s.LeaderAddress != "" })
 	if !ok {
-		return pending("timeout", fmt.Sprintf("%s became leader, but this node has not learned its address in time; another node may lead by now: see GET /__pyraft/status", hexID(leader)))
+		return pending("timeout", fmt.Sprintf("%s became leader, but this node did not learn its address in time; leadership may have moved again: see GET /__pyraft/status", hexID(leader)))
 	}
 	setPosition(x, now.Commit, now.Term, now.LeaderAddress)
 	a.json(x, http.StatusOK, leaderReply{"ok", hexID(leader), now.LeaderAddress, now.Term, leader != before.Leader})
@@ -130,7 +130,7 @@ func findMember(c raft.Configuration, to string) (raft.Member, *failure) {
 	case !ok:
 		return member, refuse(http.StatusNotFound, "no_such_member", "to=%q is not a member; GET /__pyraft/peers lists the members", to)
 	case member.Learner:
-		return member, refuse(http.StatusConflict, "learner", "%s is a learner, and only a voter can lead; the learner becomes a voter when it has caught up", to)
+		return member, refuse(http.StatusConflict, "learner", "%s is a learner, and only a voter can be the leader; it will be promoted once it has caught up", to)
 	}
 	return member, nil
 }
@@ -139,11 +139,11 @@ func findMember(c raft.Configuration, to string) (raft.Member, *failure) {
 func transferFailed(ctx context.Context, err error) *failure {
 	switch {
 	case errors.Is(err, node.ErrNoTarget):
-		return &failure{status: http.StatusConflict, code: "no_target", message: "the leader has received no message from any other voter within an election timeout", retry: true}
+		return &failure{status: http.StatusConflict, code: "no_target", message: "the leader has not heard from any other voter within an election timeout", retry: true}
 	case errors.Is(err, raft.ErrUnknownMember):
-		return refuse(http.StatusNotFound, "no_such_member", "the chosen member has just been removed from the cluster")
+		return refuse(http.StatusNotFound, "no_such_member", "the target member was just removed from the cluster")
 	case errors.Is(err, node.ErrTransferFailed):
-		return pending("transfer_failed", "the chosen voter did not become leader within an election timeout; a late message may still make it leader: see GET /__pyraft/status")
+		return pending("transfer_failed", "the target voter did not become leader within an election timeout, but still might: see GET /__pyraft/status")
 	}
 	return writeFailed(ctx, err)
 }
@@ -190,13 +190,13 @@ func (a *adminHandler) serveBackup(x *exchange) *failure {
 	}
 	if a.backups.Add(1) > backupsMax {
 		a.backups.Add(-1)
-		return tooMany("this node serves %d backups already; try again later, or ask another node", backupsMax)
+		return tooMany("this node is already serving %d backups; retry later, or try another node", backupsMax)
 	}
 	defer a.backups.Add(-1)
 	control := http.NewResponseController(x)
 	// The deadlines of the HTTP server are too short for a backup. backupWriter sets a new deadline for each write.
 	if err := errors.Join(control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})); err != nil {
-		return unavailable("backup_failed", "this connection cannot carry a backup: %v; use HTTP/1.1", err)
+		return unavailable("backup_failed", "cannot stream a backup over this connection: %v; use HTTP/1.1", err)
 	}
 	ctx, cancel := context.WithTimeout(x.r.Context(), backupTimeout)
 	defer cancel()
@@ -240,7 +240,7 @@ func (a *adminHandler) describeBackup(x *exchange, p parameters) *failure {
 }
 
 func backupFailed(err error) *failure {
-	const staleAdvice = "; if the majority is lost, GET " + backupPath + "?consistency=stale saves what this node has, which may lack the latest writes"
+	const staleAdvice = "; if the majority is lost, GET " + backupPath + "?consistency=stale backs up this node's data, which may lack the latest writes"
 
 	switch f := refusal(err); {
 	case f != nil && f.code == noLeader:
@@ -250,9 +250,9 @@ func backupFailed(err error) *failure {
 		return f
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return &failure{status: http.StatusServiceUnavailable, code: "timeout", retry: true,
-			message: "no majority confirmed in time that this node is up to date; start the nodes that are down, or try again" + staleAdvice}
+			message: "timed out waiting for a majority to confirm that this node is up to date; start the nodes that are down, or retry" + staleAdvice}
 	}
-	return unavailable("snapshot_failed", "this node could not write the snapshot for a backup: %v; free space on its disk, or ask another node", err)
+	return unavailable("snapshot_failed", "this node could not write the backup's snapshot: %v; free up disk space, or try another node", err)
 }
 
 // backupWriter sets a deadline for each write, and returns an error once the node is shutting down.
@@ -296,7 +296,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 	}
 	if a.eventStreams.Add(1) > eventStreamsMax {
 		a.eventStreams.Add(-1)
-		return tooMany("%d clients follow the events of this node already", eventStreamsMax)
+		return tooMany("%d clients are already subscribed to this node's events", eventStreamsMax)
 	}
 	defer a.eventStreams.Add(-1)
 	x.Header()["Content-Type"] = []string{typeEvents}
@@ -314,7 +314,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 	}
 	keepAlive := time.NewTicker(a.keepAlive)
 	defer keepAlive.Stop()
-	stream.send(": this stream has only events that happen from now on\n\n")
+	stream.send(": this stream carries only new events\n\n")
 	ctx, end := context.WithCancel(x.r.Context())
 	defer end()
 	defer a.tokens.guardStream(x.r, operate, "", end)()

@@ -112,8 +112,8 @@ func (a *adminHandler) learnConfiguration(ctx context.Context) *failure {
 	}
 	f := readFailed(err)
 	if f.code == "timeout" {
-		f.message = "nothing was changed, because no majority confirmed in time that this node is still the leader; " +
-			"start the members that are down, or try again"
+		f.message = "nothing was changed: timed out waiting for a majority to confirm that this node is still the leader; " +
+			"start the members that are down, or retry"
 	}
 	return f
 }
@@ -143,7 +143,7 @@ func (a *adminHandler) admitPeer(ctx context.Context, address string, p paramete
 		f := a.addLearner(ctx, raft.Member{ID: id, Address: address})
 		if f != nil {
 			if removed { // a definite refusal would mean that nothing has changed
-				f = pending(f.code, "the old member at this address was removed, but the new node was not added yet; repeat the request: "+f.message)
+				f = pending(f.code, "the old member at this address was removed, but the new node has not been added yet; repeat the request: "+f.message)
 			}
 			return reply, f
 		}
@@ -174,14 +174,14 @@ func (a *adminHandler) refuseNode(ctx context.Context, status node.Status, joini
 		// If a member has moved to a new address, the leader updates the configuration. But if a node with the same id still
 		// answers at the old address, the member has not moved.
 		if old, _, f := a.identify(ctx, member.Address, status.Cluster); f == nil && old == id {
-			return refuse(http.StatusConflict, "member_exists", "the node at %s is already a member with another address, %s; to change the address, remove this member first", address, member.Address)
+			return refuse(http.StatusConflict, "member_exists", "the node at %s is already a member under another address, %s; to change the address, remove the member first", address, member.Address)
 		}
 	case taken && other.ID != id && !replace:
 		return refuse(http.StatusConflict, "address_taken",
-			"the address %s belongs to member %s, but the node there now has the id %s, because its data directory was replaced; remove the old member first with DELETE %s%s", address, hexID(other.ID), hexID(id), peerPrefix, address)
+			"address %s belongs to member %s, but the node there now has ID %s because its data directory was replaced; remove the old member first with DELETE %s%s", address, hexID(other.ID), hexID(id), peerPrefix, address)
 	case !isMember && level < status.FormatLevel:
 		return refuse(http.StatusConflict, memberTooOld,
-			"the node at %s understands format level %d, and the log of this cluster needs level %d: install a newer raftd there, then let it join", address, level, status.FormatLevel)
+			"the node at %s supports format level %d, but this cluster's log needs level %d: upgrade raftd there before it joins", address, level, status.FormatLevel)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func notYetVoter(status node.Status, id raft.ID, address string) string {
 	member, ok := status.Configuration.Find(id)
 	switch {
 	case !ok:
-		return fmt.Sprintf("%s is not a member any more: it was removed, or a new leader undid the change; see GET /__pyraft/peers, and repeat the request to add it", address)
+		return fmt.Sprintf("%s is no longer a member: it was removed, or a new leader reverted the change; see GET /__pyraft/peers, and repeat the request to add it", address)
 	case !member.Learner:
 		return fmt.Sprintf("%s is a voter, but this change may not be committed yet: repeat the request to wait for the commit", address)
 	}
@@ -222,7 +222,7 @@ func notYetVoter(status node.Status, id raft.ID, address string) string {
 			has += ", not responding"
 		}
 	}
-	return fmt.Sprintf("%s is still a learner (%s) and becomes a voter when it has all entries: repeat the request to wait for that, or remove it with DELETE %s%s", address, has, peerPrefix, address)
+	return fmt.Sprintf("%s is still a learner (%s) and will be promoted once it has caught up: repeat the request to wait for that, or remove it with DELETE %s%s", address, has, peerPrefix, address)
 }
 
 func (a *adminHandler) expelPeer(ctx context.Context, address string, _ parameters) (changeReply, *failure) {
@@ -255,7 +255,7 @@ func nothingRemoved(c raft.Configuration) string {
 		addresses = append(addresses, m.Address)
 	}
 	slices.Sort(addresses)
-	return "nothing was removed, because no member has this address; the members are " + strings.Join(addresses, ", ")
+	return "nothing was removed: no member has this address; the members are " + strings.Join(addresses, ", ")
 }
 
 // awaitCommitted waits until the latest configuration is committed. Until the configuration is committed, a new leader can
@@ -287,13 +287,13 @@ func (a *adminHandler) propose(ctx context.Context, operation string, change raf
 func changeFailed(ctx context.Context, err error) *failure {
 	switch {
 	case errors.Is(err, raft.ErrLastVoter):
-		return refuse(http.StatusConflict, "last_voter", "the last voter cannot be removed, because the cluster could not commit anything after that")
+		return refuse(http.StatusConflict, "last_voter", "cannot remove the last voter: the cluster could never commit again")
 	case errors.Is(err, node.ErrNoMajority):
 		_, silent, _ := strings.Cut(err.Error(), node.ErrNoMajority.Error()+": ")
 		return &failure{status: http.StatusConflict, code: "no_majority", retry: true, message: fmt.Sprintf(
-			"the member was not removed, because the cluster would stop: no majority of the remaining voters would run; these voters do not reply to the leader, or still receive a snapshot: %s; wait for them, or remove them first", silent)}
+			"the member was not removed, because the cluster would lose quorum; these voters are not responding to the leader, or are still receiving a snapshot: %s; wait for them, or remove them first", silent)}
 	case errors.Is(err, raft.ErrRemoved):
-		return refuse(http.StatusGone, "removed", "this node was removed from the cluster; empty its data directory and start it with --join to let it join as a new member")
+		return refuse(http.StatusGone, "removed", "this node was removed from the cluster; to rejoin as a new member, empty its data directory and start it with --join")
 	case errors.Is(err, raft.ErrMemberExists):
 		return refuse(http.StatusConflict, "member_exists", "the node is already a member, or another member has this address")
 	}
@@ -312,12 +312,12 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 	response, err := a.nodes.get(ctx, address, IdentityPath)
 	if err != nil {
 		// The joining node may still be starting. Status 503 tells the client to try again.
-		return 0, 0, unavailable("peer_unreachable", "no node answers at %s: %v; check that the node runs and that this node can reach the address", address, err)
+		return 0, 0, unavailable("peer_unreachable", "no response from %s: %v; check that the node is running and reachable from this node", address, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
 	if err != nil {
-		return 0, 0, unavailable("peer_unreachable", "the reply of the node at %s ended early: %v; try again", address, err)
+		return 0, 0, unavailable("peer_unreachable", "the response from %s was truncated: %v; try again", address, err)
 	}
 	var identity Identity
 	err = json.Unmarshal(body, &identity)
@@ -328,11 +328,11 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 	case starting || response.StatusCode >= http.StatusInternalServerError:
 		return 0, 0, unavailable("peer_unreachable", "the node at %s is not ready yet (status %d); try again", address, response.StatusCode)
 	case err != nil || idErr != nil || id == 0 || response.StatusCode != http.StatusOK:
-		return 0, 0, refuse(http.StatusBadRequest, "not_a_member", "the program that answers at %s is not raftd (status %d)", address, response.StatusCode)
+		return 0, 0, refuse(http.StatusBadRequest, "not_a_member", "the server at %s is not raftd (status %d)", address, response.StatusCode)
 	}
 	if identity.Cluster != "" && identity.Cluster != ours.String() {
-		return 0, 0, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster %s; a node without --join starts a cluster of its own; "+
-			"to let it join, start it with an empty data directory and --join %s", address, identity.Cluster, ours, a.node.Status().Address)
+		return 0, 0, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster (%s); a node started without --join bootstraps its own cluster; "+
+			"to add it, start it with an empty data directory and --join %s", address, identity.Cluster, ours, a.node.Status().Address)
 	}
 	return raft.ID(id), format.Announced(response.Header), nil
 }

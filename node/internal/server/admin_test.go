@@ -222,7 +222,7 @@ func TestTheEventStreamReportsLostEvents(t *testing.T) {
 		want := func(n int) string {
 			return fmt.Sprintf(`raft {"number":%d,"time":"1970-01-01T00:00:01Z","sentence":"n1@3 leader: \"x\"\n\nevent: forged"}`, n)
 		}
-		for _, want := range []string{": this stream has only events that happen from now on", want(7), want(8), `lost {"lost":11}`, want(20), ": keep-alive", ": keep-alive"} {
+		for _, want := range []string{": this stream carries only new events", want(7), want(8), `lost {"lost":11}`, want(20), ": keep-alive", ": keep-alive"} {
 			if got := stream.next(); got != want {
 				t.Errorf("the event stream contains %s, want %s", got, want)
 			}

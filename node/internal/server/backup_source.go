@@ -63,7 +63,7 @@ func (a *adminHandler) staleBackup(ctx context.Context, x *exchange, p parameter
 
 func cannotRescue(err error) *failure {
 	return unavailable("backup_failed", "this node has lost its files, and another member may have newer data: %v; "+
-		"ask another node, or save what this node has with GET %s?consistency=stale", err, backupPath)
+		"try another node, or back up this node's data with GET %s?consistency=stale", err, backupPath)
 }
 
 // lostFilesText marks wal.ErrLost in the status of another node.
@@ -85,7 +85,7 @@ func (a *adminHandler) findNewerMember(ctx context.Context) (address string, err
 			return "", err
 		}
 		if other.ID != hexID(m.ID) {
-			return "", fmt.Errorf("another node runs at %s now", m.Address)
+			return "", fmt.Errorf("a different node is now running at %s", m.Address)
 		}
 
 		has := other.Applied
@@ -115,11 +115,11 @@ func (a *adminHandler) statusOf(ctx context.Context, address string) (status sta
 func (a *adminHandler) fetch(ctx context.Context, address, path string) (*http.Response, error) {
 	response, err := a.nodes.get(ctx, address, path)
 	if err != nil {
-		return nil, fmt.Errorf("%s does not answer: %w", address, err)
+		return nil, fmt.Errorf("%s is not responding: %w", address, err)
 	}
 	if response.StatusCode != http.StatusOK {
 		response.Body.Close()
-		return nil, fmt.Errorf("%s replies %d to GET %s", address, response.StatusCode, path)
+		return nil, fmt.Errorf("%s returned %d for GET %s", address, response.StatusCode, path)
 	}
 	return response, nil
 }
@@ -167,7 +167,7 @@ func (a *adminHandler) backupOfMemory(x *exchange, p parameters) (backup, *failu
 	return backup{reader, at, size}, nil
 }
 
-var errDataChanged = errors.New("the data has changed so much that the memory cannot keep its old state for this backup; ask for a new backup")
+var errDataChanged = errors.New("too much data changed during the backup to keep the old state in memory; request a new backup")
 
 // changeLimit is a kv.Observer that ends a backup from memory. Such a backup keeps the replaced values, so each write needs new memory, which
 // no budget covers.

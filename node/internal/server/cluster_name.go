@@ -31,9 +31,9 @@ func (s *shared) refuseOtherCluster(r *http.Request) *failure {
 
 	switch own := s.clusterName(); {
 	case own == nil:
-		return unavailable("not_ready", "this node belongs to no cluster yet; ask another node")
+		return unavailable("not_ready", "this node has not joined a cluster yet; try another node")
 	case own[0] != meant[0]:
-		return unavailable("other_cluster", "%s belongs to the cluster %s, but the request is for the cluster %.40q; ask another node",
+		return unavailable("other_cluster", "%s belongs to cluster %s, but the request is for cluster %.40q; try another node",
 			s.servedBy[0], own[0], meant[0])
 	}
 	return nil

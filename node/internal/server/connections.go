@@ -111,7 +111,7 @@ func (l countingListener) Accept() (net.Conn, error) {
 		}
 		conn, err := l.Listener.Accept()
 		if vfs.IsShortage(err) || errors.Is(err, syscall.ENOBUFS) {
-			l.all.log.Warn("cannot accept connections now", "error", err)
+			l.all.log.Warn("temporarily unable to accept connections", "error", err)
 			time.Sleep(acceptPause)
 			continue
 		}
@@ -136,7 +136,7 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 	if c.max > 0 && c.load() >= c.max {
 		conn.over = true
 		c.crowded.Add(1)
-		c.log.Warn("too many connections: new clients are refused while no connection is idle; raise the limit of open files (ulimit -n) or of memory", "limit", c.max)
+		c.log.Warn("too many connections: rejecting new clients until one is idle; raise the open file limit (ulimit -n) or the memory limit", "limit", c.max)
 	}
 	c.open[conn] = true
 	return conn, nil
@@ -272,5 +272,5 @@ func (s *Server) refuseCrowd(x *exchange) *failure {
 	case isReserved(path) && path != "/" && !strings.HasPrefix(path, "/v1/"):
 		return nil
 	}
-	return unavailable("too_many_connections", "nothing was done, because this node has too many connections; ask another node, or try again")
+	return unavailable("too_many_connections", "nothing was done: this node has too many connections; retry, or try another node")
 }

@@ -19,12 +19,12 @@ const (
 // A node that was removed from the cluster replies wasRemoved instead of noLeader, because it never finds a leader again and a
 // retry cannot succeed.
 var wasRemoved = &failure{status: http.StatusServiceUnavailable, code: "removed",
-	message: "this node was removed from its cluster and serves nothing more; ask another node. To let it join again as a new member, stop it, empty its data directory and start it with --join"}
+	message: "this node was removed from its cluster and has stopped serving; try another node. To rejoin as a new member, stop it, empty its data directory and start it with --join"}
 
 // A node replies isOutdated if it runs on an older copy of its data directory, or if its cluster was replaced. It then never finds
 // a leader. The message explains how the node can join the cluster again.
 func isOutdated(reason string) *failure {
-	return &failure{status: http.StatusServiceUnavailable, code: noLeader, message: "ask another node: " + node.ExclusionAdvice(reason)}
+	return &failure{status: http.StatusServiceUnavailable, code: noLeader, message: "try another node: " + node.ExclusionAdvice(reason)}
 }
 
 // definiteErrors lists the errors that guarantee that the command is never committed.
@@ -34,16 +34,16 @@ var definiteErrors = []struct {
 	code    string
 	message string
 }{
-	{node.ErrNoLeader, http.StatusServiceUnavailable, noLeader, "no leader is known: an election is under way, or this node cannot reach the other nodes; try again"},
-	{node.ErrNotLeader, http.StatusServiceUnavailable, "not_leader", "this node is not the leader any more; try again"},
-	{node.ErrNotReady, http.StatusServiceUnavailable, "not_ready", "the leader has just been elected and has not committed an entry of its term yet; try again"},
+	{node.ErrNoLeader, http.StatusServiceUnavailable, noLeader, "no leader is known: an election is in progress, or this node cannot reach its peers; try again"},
+	{node.ErrNotLeader, http.StatusServiceUnavailable, "not_leader", "this node is not the leader anymore; try again"},
+	{node.ErrNotReady, http.StatusServiceUnavailable, "not_ready", "the new leader has not committed an entry in its term yet; try again"},
 	{node.ErrTransferring, http.StatusServiceUnavailable, "transferring", "leadership is being transferred to another node; try again"},
-	{node.ErrStopped, http.StatusServiceUnavailable, "shutting_down", "this node is shutting down; ask another node"},
-	{node.ErrDiskFull, http.StatusServiceUnavailable, "disk_full", "the disk is full: delete keys, or enlarge the disk; if it has no free inode, remove other files from it; nothing was written"},
-	{node.ErrMemoryFull, http.StatusServiceUnavailable, "memory_full", "the memory for data is full: delete keys, or give all nodes more memory; nothing was written"},
-	{node.ErrAbandoned, http.StatusServiceUnavailable, "abandoned", "nothing was done, because the request has waited longer than its timeout, or its client has closed the connection before the reply; try again"},
-	{node.ErrOverloaded, http.StatusTooManyRequests, "overloaded", "too many commands wait to be committed; slow down and try again"},
-	{node.ErrChangePending, http.StatusConflict, "change_pending", "another membership change is not finished; try again"},
+	{node.ErrStopped, http.StatusServiceUnavailable, "shutting_down", "this node is shutting down; try another node"},
+	{node.ErrDiskFull, http.StatusServiceUnavailable, "disk_full", "the disk is full: delete keys or enlarge the disk; if it is out of inodes, remove other files from it; nothing was written"},
+	{node.ErrMemoryFull, http.StatusServiceUnavailable, "memory_full", "data has reached its memory limit: delete keys, or give all nodes more memory; nothing was written"},
+	{node.ErrAbandoned, http.StatusServiceUnavailable, "abandoned", "nothing was done: the request outlived its timeout while queued, or the client disconnected; try again"},
+	{node.ErrOverloaded, http.StatusTooManyRequests, "overloaded", "too many writes are waiting to commit; slow down and try again"},
+	{node.ErrChangePending, http.StatusConflict, "change_pending", "another membership change is in progress; try again"},
 }
 
 // refusal returns the reply for an error in definiteErrors, or nil for any other error.
@@ -56,7 +56,7 @@ func refusal(err error) *failure {
 	return nil
 }
 
-const unconfirmed = "it is unknown whether the request took effect, and it may still do so; to find out, read the key, or GET /__pyraft/peers for a membership change"
+const unconfirmed = "outcome unknown: the request may have taken effect, or may still do so; to find out, read the key, or GET /__pyraft/peers for a membership change"
 
 // writeFailed maps an error of Propose or ChangeMembership to a reply. If the error wraps ErrUnknown, the status is 504, because
 // the write may still take effect. This also applies if the error wraps one of definiteErrors.
@@ -66,7 +66,7 @@ func writeFailed(ctx context.Context, err error) *failure {
 	}
 	switch {
 	case errors.Is(err, transport.ErrOtherCluster):
-		return unavailable("other_cluster", "nothing was done, because the node at the leader's address belongs to another cluster: %v", err)
+		return unavailable("other_cluster", "nothing was done: the node at the leader's address belongs to another cluster: %v", err)
 	case errors.Is(err, node.ErrLeaderUnreachable):
 		return unavailable("leader_unreachable", "%s", strings.TrimPrefix(err.Error(), "node: "))
 	case errors.Is(err, node.ErrMemberTooOld):
@@ -76,7 +76,7 @@ func writeFailed(ctx context.Context, err error) *failure {
 	case errors.Is(err, node.ErrUnknown):
 		return pending("unknown", unconfirmed)
 	}
-	return pending("unknown", fmt.Sprintf("it is unknown whether the request took effect: %v", err))
+	return pending("unknown", fmt.Sprintf("outcome unknown: the request may have taken effect: %v", err))
 }
 
 // readFailed maps an error of ReadIndex or WaitApplied to a reply. A read changes nothing, so the status is never 504 (outcome
@@ -87,7 +87,7 @@ func readFailed(err error) *failure {
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return &failure{status: http.StatusServiceUnavailable, code: "timeout", retry: true,
-			message: "no majority confirmed the read in time; try again, or read with ?consistency=stale"}
+			message: "timed out waiting for a majority to confirm the read; try again, or read with ?consistency=stale"}
 	}
 	return &failure{status: http.StatusServiceUnavailable, code: "read_failed", message: err.Error(), retry: true}
 }

@@ -99,7 +99,7 @@ func (s *shared) finish(x *exchange, began time.Time) {
 			panic(http.ErrAbortHandler) // closes the connection, so that the client notices the incomplete reply
 		}
 		s.fail(x, &failure{status: http.StatusInternalServerError, code: "bug", unknown: true,
-			message: "raftd has a bug; it is unknown whether the request took effect"})
+			message: "internal error (a bug in raftd); the request may have taken effect"})
 	}
 	now := time.Now()
 	if x.writes {
@@ -195,7 +195,7 @@ func (s *shared) fail(x *exchange, f *failure) {
 		f = isOutdated(status.Outdated)
 	}
 	if f.code == noLeader && hasLostFiles(status) {
-		f = refuse(http.StatusServiceUnavailable, noLeader, "ask another node: %v", status.DiskErr)
+		f = refuse(http.StatusServiceUnavailable, noLeader, "try another node: %v", status.DiskErr)
 	}
 	reply := failureReply{Error: f.code, Message: f.message, Definite: !f.unknown, Term: status.Term, RequestID: x.id}
 	if f.status == http.StatusGatewayTimeout {
@@ -220,7 +220,7 @@ func (s *shared) fail(x *exchange, f *failure) {
 	}
 	x.failed = f.code
 	if f.status == http.StatusForbidden && f.code == "forbidden" {
-		s.log.Warn("refused a request: its token lacks the right", "token", x.rights.name, "host", hostOf(x.r.RemoteAddr), "method", x.r.Method,
+		s.log.Warn("rejected a request: its token lacks permission", "token", x.rights.name, "host", hostOf(x.r.RemoteAddr), "method", x.r.Method,
 			"route", x.route, "request_id", x.id)
 	}
 	if x.r.ContentLength != 0 {

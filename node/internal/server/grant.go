@@ -34,15 +34,15 @@ func (s *tokenSet) addGrants(grants []Grant) error {
 
 		switch {
 		case nameIsToken:
-			return fmt.Errorf("server: the name of token %d is itself a token; choose another name, because logs show it", i+1)
+			return fmt.Errorf("server: the name of token %d is itself a token; choose another name, because names appear in logs", i+1)
 		case !grantName.MatchString(g.Name):
-			return fmt.Errorf("server: the name of token %d must have 1 to 64 letters, digits, dots, hyphens or underscores, and begin with a letter or digit", i+1)
+			return fmt.Errorf("server: the name of token %d must be 1 to 64 letters, digits, dots, hyphens or underscores, starting with a letter or digit", i+1)
 		case unfitForHeader(g.Token):
-			return fmt.Errorf("server: the token %s must be printable ASCII without spaces around it, and not empty", g.Name)
+			return fmt.Errorf("server: token %s must be non-empty printable ASCII without leading or trailing spaces", g.Name)
 		case other != nil:
-			return fmt.Errorf("server: %s and %s have the same token, but need different tokens", other.name, g.Name)
+			return fmt.Errorf("server: %s and %s have the same token; each needs its own", other.name, g.Name)
 		case slices.ContainsFunc(slices.Concat(g.Read, g.Write), fitsNoKey):
-			return fmt.Errorf("server: each prefix of the token %s must have at most %d bytes of UTF-8", g.Name, kv.KeyBytesMax)
+			return fmt.Errorf("server: each prefix of token %s must be at most %d bytes of UTF-8", g.Name, kv.KeyBytesMax)
 		}
 		s.known[sumOf(g.Token)] = &rights{name: g.Name, ofGrant: true, read: slices.Concat(g.Write, g.Read), write: slices.Clone(g.Write)}
 	}

@@ -28,7 +28,7 @@ func checkNeighbours(grants []Grant) error {
 			for _, prefix := range listed {
 				other, found := findNeighbour(all, ownedPrefix{prefix, g.Name}, listed)
 				if found {
-					return fmt.Errorf("server: the prefix %q of %s also opens %q of %s; end it with a separator such as /, or add %[3]q beside it if this is meant",
+					return fmt.Errorf("server: prefix %q of %s also matches %q of %s; end it with a separator such as /, or list %[3]q as well if that is intended",
 						prefix, g.Name, other.prefix, other.name)
 				}
 			}

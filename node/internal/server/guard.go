@@ -65,8 +65,8 @@ func (g *guard) authorize(r *http.Request) (*rights, *failure) {
 	stream := isNodeStream(path)
 	if g.certificate && stream {
 		if !hasNodeCertificate(r) {
-			g.log.Warn("refused a stream: the caller sent no certificate that the cluster's CA signed", "host", hostOf(r.RemoteAddr), "path", path)
-			return noRights, refuse(http.StatusForbidden, "certificate_required", "only nodes may use this route, with a certificate of the cluster's CA")
+			g.log.Warn("refused a stream: the caller sent no certificate signed by the cluster's CA", "host", hostOf(r.RemoteAddr), "path", path)
+			return noRights, refuse(http.StatusForbidden, "certificate_required", "this route is for nodes only, and requires a certificate signed by the cluster's CA")
 		}
 		return unguarded, g.checkPeer(r)
 	}
@@ -74,7 +74,7 @@ func (g *guard) authorize(r *http.Request) (*rights, *failure) {
 		return noRights, nil
 	}
 	if isEmbeddedByOtherSite(r) {
-		return noRights, refuse(http.StatusForbidden, "cross_origin", "a web page of another site may not use this node")
+		return noRights, refuse(http.StatusForbidden, "cross_origin", "cross-origin requests are not allowed")
 	}
 	if !g.tokens.required() {
 		return unguarded, cmp.Or(g.checkAddress(r), g.checkPeer(r), g.checkHost(r))
@@ -100,7 +100,7 @@ func (g *guard) checkAddress(r *http.Request) *failure {
 	if g.open || arrivesOnLoopback(r) {
 		return nil
 	}
-	return refuse(http.StatusForbidden, "forbidden", "this server has no token, so it answers only on loopback; set Config.Tokens, or Config.Open")
+	return refuse(http.StatusForbidden, "forbidden", "this server has no token, so it only serves loopback; set Config.Tokens or Config.Open")
 }
 
 // checkPeer keeps a node that has lost its token from the data of its cluster, whatever its directory remembers. A node with a token sends
@@ -117,7 +117,7 @@ func (g *guard) checkPeer(r *http.Request) *failure {
 		return nil
 	}
 
-	const reason = "the other nodes have a token, but this node has none; start it with --token-file, or with --open while you switch tokens on or off"
+	const reason = "the other nodes have a token, but this node has none; start it with --token-file, or with --open while enabling or disabling tokens"
 	g.log.Error("refused a stream: "+reason, "host", hostOf(r.RemoteAddr))
 	return refuse(http.StatusForbidden, "forbidden", reason)
 }
@@ -159,8 +159,8 @@ func (g *guard) checkHost(r *http.Request) *failure {
 	}
 
 	g.log.Warn("refused a request for an unknown host name; if clients use this name, add it to --allow-host", "host", fmt.Sprintf("%.253s", host), "caller", hostOf(r.RemoteAddr))
-	return refuse(http.StatusForbidden, "unknown_host", "this node does not know the host name %.100q, so a web page of another site might have sent this request; "+
-		"use localhost or an IP address in the URL, or start the nodes with --allow-host and this name, or with --token-file", host)
+	return refuse(http.StatusForbidden, "unknown_host", "unknown host name %.100q, so this might be a cross-site request; "+
+		"use localhost or an IP address in the URL, add the name to --allow-host, or start the nodes with --token-file", host)
 }
 
 // plainName returns a host name in lower case, and without the final dot of an absolute name.

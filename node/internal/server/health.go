@@ -50,7 +50,7 @@ func (s *shared) checks(status node.Status) []check {
 	lag := commit - min(commit, status.Applied)
 	applied := fmt.Sprintf("%d of %d committed", status.Applied, commit)
 	if !status.CaughtUp {
-		applied += ", but more entries may be committed, because this node has not caught up since it started"
+		applied += ", possibly more: this node has not caught up since it started"
 	}
 	_, isMember := status.Configuration.Find(status.ID)
 	member := "voter"
@@ -63,7 +63,7 @@ func (s *shared) checks(status node.Status) []check {
 		member = "learner"
 	}
 	state, same := sameState(status)
-	data := "no node has reported that this data is outdated"
+	data := "not reported as outdated by any node"
 	if status.Outdated != "" {
 		data = status.Outdated + "; " + node.ExclusionAdvice(status.Outdated)
 	}
@@ -76,9 +76,9 @@ func (s *shared) checks(status node.Status) []check {
 		{name: "state", ok: same, detail: state},
 		{name: "disk", ok: status.DiskErr == nil, detail: cmp.Or(disk, "writable"), limited: disk != ""},
 		{name: "data", ok: status.Outdated == "", detail: data},
-		{name: "requests", ok: requests == "", detail: cmp.Or(requests, "the leader answers this node, and commits")},
+		{name: "requests", ok: requests == "", detail: cmp.Or(requests, "the leader is reachable and committing")},
 		{name: "credentials", ok: credentials == "", detail: cmp.Or(credentials, "no token or CA was dropped, and no certificate has expired")},
-		{name: "running", ok: !s.stopping.Load(), detail: "this check fails only during a shutdown"},
+		{name: "running", ok: !s.stopping.Load(), detail: "fails only during shutdown"},
 	}
 }
 
@@ -86,13 +86,13 @@ func (s *shared) checks(status node.Status) []check {
 func diskProblem(status node.Status) string {
 	switch {
 	case status.NoInodes && (status.DiskErr != nil || status.DiskFull):
-		return "the disk has no free inode: remove other files from this file system; deleting keys does not help"
+		return "the disk has no free inodes: remove other files from this file system; deleting keys won't help"
 	case status.DiskErr != nil:
 		return status.DiskErr.Error()
 	case status.DiskFull:
 		return "the disk is full: delete keys, or enlarge the disk"
 	case status.NoInodes:
-		return "the disk has no free inode, so this node cannot shorten its log: remove other files from this file system"
+		return "the disk has no free inodes, so this node cannot compact its log: remove other files from this file system"
 	}
 	return ""
 }
@@ -147,7 +147,7 @@ func (h *healthHandler) readyLeader(x *exchange) *failure {
 	}
 	if !h.isReady(status) {
 		x.Header().Set("Retry-After", "1")
-		h.text(x, http.StatusServiceUnavailable, "[-]leader failed: this node leads, but cannot serve; see /readyz\nnot ready\n")
+		h.text(x, http.StatusServiceUnavailable, "[-]leader failed: this node is the leader, but cannot serve; see /readyz\nnot ready\n")
 		return nil
 	}
 

@@ -99,7 +99,7 @@ func TestARetryIsRefusedIfItsIdempotencyKeyMayBeForgotten(t *testing.T) {
 		"no number": with("k", "soon"), "zero": with("k", "0"), "without key": {"Idempotency-Since", "1"},
 		"twice": {"Idempotency-Key", "k", "Idempotency-Since", "1", "Idempotency-Since", "1"},
 	} {
-		if f := do(t, members[1], "PUT", "/k", "v", h...).wantError(t, 400, "bad_idempotency_since"); !strings.Contains(f.Message, "the Raft-Index of a reply") {
+		if f := do(t, members[1], "PUT", "/k", "v", h...).wantError(t, 400, "bad_idempotency_since"); !strings.Contains(f.Message, "the Raft-Index of any response") {
 			t.Errorf("Idempotency-Since, %s: the error message does not explain the header: %s", name, f.Message)
 		}
 	}

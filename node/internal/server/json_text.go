@@ -15,9 +15,9 @@ func wrongEncoding(text []byte) string {
 	head := string(text[:min(2, len(text))])
 	switch {
 	case head == "\xff\xfe", head == "\xfe\xff", len(head) == 2 && (head[0] == 0) != (head[1] == 0):
-		return "not UTF-8, but seems to be UTF-16 or UTF-32; convert it to UTF-8"
+		return "not UTF-8 (it looks like UTF-16 or UTF-32); convert it to UTF-8"
 	case !utf8.Valid(text):
-		return "not UTF-8; convert it to UTF-8, and send values that are not text in base64"
+		return "not UTF-8; convert it to UTF-8, and base64-encode binary values"
 	}
 	return ""
 }

@@ -83,7 +83,7 @@ func (k *keyHandler) admit(x *exchange) bool {
 	}
 	if k.inFlight.Add(1) > k.inFlightMax {
 		k.inFlight.Add(-1)
-		k.fail(x, tooMany("too many requests are under way at this node; slow down and try again"))
+		k.fail(x, tooMany("too many requests are in flight on this node; slow down and try again"))
 		return false
 	}
 	return true
@@ -104,7 +104,7 @@ func (k *keyHandler) releaseBody(x *exchange) {
 }
 
 // isLoading is the reply to a read while the store is empty, because it loads a snapshot.
-var isLoading = unavailable("behind", "this node is loading a snapshot from the leader; try again, or ask another node")
+var isLoading = unavailable("behind", "this node is loading a snapshot from the leader; retry, or try another node")
 
 // awaitRead waits until this node may serve a read. Unless consistency=stale is set, the read must be linearizable. This node must
 // also have applied the entry at min_index. If `answered` is true, awaitRead has already replied with a redirect.
@@ -131,7 +131,7 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 	if p.minIndex > 0 {
 		if p.minIndex > k.store.Applied() { // the read must not keep out the write that it waits for
 			if !k.beginWaiting(k.readWeight) {
-				return false, turnAway(x, "too many reads wait for min_index at this node; ask another node, or try again")
+				return false, turnAway(x, "too many reads are waiting for min_index on this node; retry, or try another node")
 			}
 			defer k.waiting.Add(-k.readWeight)
 			k.inFlight.Add(-1)
@@ -140,7 +140,7 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 		if err := k.node.WaitApplied(ctx, p.minIndex); err != nil {
 			f := readFailed(err)
 			if f.code == "timeout" {
-				f = unavailable("behind", "this node has applied only the entries up to index %d, but min_index is %d; try again, or ask another node", k.store.Applied(), p.minIndex)
+				f = unavailable("behind", "this node has only applied up to index %d, but min_index is %d; retry, or try another node", k.store.Applied(), p.minIndex)
 			}
 			return false, f
 		}
@@ -223,7 +223,7 @@ func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
 // conditionFailed returns the reply to a request if its If-Match or If-None-Match does not hold.
 func conditionFailed(exists bool, current raft.Index) *failure {
 	if !exists {
-		return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold: the key does not exist")
+		return refuse(http.StatusPreconditionFailed, "condition_failed", "condition failed: the key does not exist")
 	}
-	return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold: the ETag of the key is now \"%d\"", current)
+	return refuse(http.StatusPreconditionFailed, "condition_failed", "condition failed: the key's current ETag is \"%d\"", current)
 }

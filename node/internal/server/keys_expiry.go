@@ -28,9 +28,9 @@ func (k *keyHandler) renewKey(x *exchange, key string) *failure {
 	case p.stale:
 		return staleWrite()
 	case c.IfNoneMatch:
-		return refuse(http.StatusBadRequest, "bad_condition", "a renewal does not accept If-None-Match, because its key must exist")
+		return refuse(http.StatusBadRequest, "bad_condition", "a renewal does not accept If-None-Match, because the key must exist")
 	case x.r.ContentLength > 0:
-		return refuse(http.StatusBadRequest, "bad_body", "a renewal has no body; to change the value or the ttl, use PUT")
+		return refuse(http.StatusBadRequest, "bad_body", "a renewal takes no body; to change the value or the ttl, use PUT")
 	case k.redirects(x, p):
 		return k.sendToLeader(x, p)
 	}

@@ -147,7 +147,7 @@ func (k *keyHandler) checkUnchanged(p parameters, next string, now kv.Position) 
 }
 
 func listChanged(p parameters) *failure {
-	return refuse(http.StatusConflict, "list_changed", "keys of this list may have changed since index %d, and this node does not have their former state; list again", p.at)
+	return refuse(http.StatusConflict, "list_changed", "the listed keys may have changed since index %d, and this node no longer has that state; restart the listing", p.at)
 }
 
 // pageOf reads a page. With values, it ends before they exceed the size of the largest value, or one page could take a gigabyte.

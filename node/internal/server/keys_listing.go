@@ -58,7 +58,7 @@ func (k *keyHandler) serveListing(x *exchange, p parameters) *failure {
 	page, f := k.reservePage(x, p, func() (listPage, *failure) {
 		view, ok := listing.After(p.after)
 		if !ok {
-			return listPage{}, tooMany("this node has dropped the listing, because too many keys have changed; try again")
+			return listPage{}, tooMany("this node dropped the listing because too many keys changed; try again")
 		}
 		return pageOf(view, p, ""), nil
 	})
@@ -94,7 +94,7 @@ func (k *keyHandler) findListing(header string, p parameters) (listingCursor, *c
 		cursor = listingCursor{cluster: cluster, id: rand.Uint64()}
 	case !continues || p.at == 0:
 		return cursor, nil, refuse(http.StatusBadRequest, "bad_parameter",
-			"%s: %.64q: must be %s for a first page; for a later page, repeat the header of the previous one, and send its index as at", headerListing, header, newListing)
+			"%s: %.64q: must be %s for the first page; for later pages, echo the previous page's header and pass its index as at", headerListing, header, newListing)
 	case cursor.cluster != cluster:
 		return cursor, nil, listChanged(p)
 	}

@@ -31,13 +31,13 @@ func (k *keyHandler) deletePrefix(x *exchange) *failure {
 	case f != nil:
 		return f
 	case p.prefix == "" && !p.all:
-		return refuse(http.StatusBadRequest, "bad_parameter", "nothing was deleted, because the prefix is missing or empty; give one, as in prefix=app/, or send all=true to delete all keys")
+		return refuse(http.StatusBadRequest, "bad_parameter", "nothing was deleted: the prefix is missing or empty; pass one, as in prefix=app/, or pass all=true to delete all keys")
 	case p.prefix != "" && p.all:
-		return refuse(http.StatusBadRequest, "bad_parameter", "nothing was deleted, because all=true means all keys and contradicts the prefix; leave out one of them")
+		return refuse(http.StatusBadRequest, "bad_parameter", "nothing was deleted: all=true and prefix are mutually exclusive")
 	case c.IfMatch != 0 || c.IfExists || c.IfNoneMatch:
-		return refuse(http.StatusBadRequest, "bad_condition", "a prefix has no ETag, so its deletion does not accept If-Match and If-None-Match; use delete_prefix in a transaction with conditions")
+		return refuse(http.StatusBadRequest, "bad_condition", "a prefix has no ETag, so If-Match and If-None-Match don't apply; use delete_prefix in a transaction with conditions")
 	case x.r.ContentLength != 0:
-		return refuse(http.StatusBadRequest, "bad_body", "the deletion of a prefix has no body; put its parameters into the query")
+		return refuse(http.StatusBadRequest, "bad_body", "a prefix deletion takes no body; pass its parameters in the query string")
 	case k.redirects(x, p):
 		return k.sendToLeader(x, p)
 	}
@@ -71,7 +71,7 @@ type countReply struct {
 // checkCount refuses the parameters of a page beside the parameter count, which would ignore them.
 func checkCount(r *http.Request, p parameters) *failure {
 	if p.count && (p.after != "" || p.delimiter != "" || p.values || r.URL.Query().Has("limit")) {
-		return refuse(http.StatusBadRequest, "bad_parameter", "count tells the number of all keys with the prefix, so it cannot be combined with after, delimiter, limit or values")
+		return refuse(http.StatusBadRequest, "bad_parameter", "count covers all keys with the prefix, so it cannot be combined with after, delimiter, limit or values")
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func isEncoded(h http.Header) bool {
 func storedType(h http.Header) (string, *failure) {
 	if isEncoded(h) {
 		coding, _ := header(h, "Content-Encoding")
-		return "", refuse(http.StatusUnsupportedMediaType, "unsupported_type", "Content-Encoding: %s is not supported; send the value without encoding", coding)
+		return "", refuse(http.StatusUnsupportedMediaType, "unsupported_type", "Content-Encoding: %s is not supported; send the value unencoded", coding)
 	}
 	given := h.Get("Content-Type")
 	switch given { // fast path without parsing, for the types that nearly all clients send
@@ -135,7 +135,7 @@ func bodyFailure(err error) *failure {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return refuse(http.StatusRequestTimeout, "slow_body", "the body did not arrive in time; nothing was done")
 	}
-	return refuse(http.StatusBadRequest, "bad_body", "the body ended early: %v", err)
+	return refuse(http.StatusBadRequest, "bad_body", "the body is truncated: %v", err)
 }
 
 // drain reads a part of a body that is too large. Without drain, net/http would close the connection, and a client that is
@@ -209,18 +209,18 @@ func writeConditions(c *kv.Command, h http.Header) *failure {
 	case hasMatch:
 		index, ok := parseETag(match)
 		if strings.HasPrefix(match, "W/") {
-			return refuse(http.StatusBadRequest, "bad_condition", "If-Match: %s: must be %s; a proxy that compresses replies makes their tags weak: remove W/, or switch compression off", match, etagRule)
+			return refuse(http.StatusBadRequest, "bad_condition", "If-Match: %s: must be %s; compressing proxies weaken ETags: remove W/, or turn compression off", match, etagRule)
 		}
 		if !ok {
 			return refuse(http.StatusBadRequest, "bad_condition", "If-Match: %s: must be %s", match, etagRule)
 		}
 		c.IfMatch = index
 	case hasNoneMatch && c.Op == kv.Delete:
-		return refuse(http.StatusBadRequest, "bad_condition", "DELETE does not accept If-None-Match: %s; the header is only for a PUT that must create a key", noneMatch)
+		return refuse(http.StatusBadRequest, "bad_condition", "DELETE does not accept If-None-Match: %s; the header is only for a create-only PUT", noneMatch)
 	case hasNoneMatch && noneMatch == "*":
 		c.IfNoneMatch = true
 	case hasNoneMatch:
-		return refuse(http.StatusBadRequest, "bad_condition", "If-None-Match: %s: PUT accepts only the value *, which means that the key must not exist", noneMatch)
+		return refuse(http.StatusBadRequest, "bad_condition", "If-None-Match: %s: PUT accepts only *, meaning that the key must not exist", noneMatch)
 	}
 	return nil
 }
@@ -245,7 +245,7 @@ func matchFails(h http.Header, current raft.Index) bool {
 func checkListCondition(h http.Header) *failure {
 	match, has := header(h, "If-Match")
 	if has && match != "*" {
-		return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold, because a list has no ETag; to get pages of one state, use the parameter at")
+		return refuse(http.StatusPreconditionFailed, "condition_failed", "condition failed: a listing has no ETag; for consistent pages, use the at parameter")
 	}
 	return nil
 }
@@ -292,7 +292,7 @@ func idempotencySince(h http.Header, key string) (raft.Index, *failure) {
 	index, err := strconv.ParseUint(values[0], 10, 64)
 	if len(values) > 1 || err != nil || index == 0 || key == "" {
 		return 0, refuse(http.StatusBadRequest, "bad_idempotency_since",
-			"Idempotency-Since must be given once, together with an Idempotency-Key; its value is the Raft-Index of a reply that you received before you sent this write for the first time; got %.40q", values[0])
+			"Idempotency-Since must be given once, together with an Idempotency-Key; set it to the Raft-Index of any response received before the write's first attempt; got %.40q", values[0])
 	}
 	return raft.Index(index), nil
 }
@@ -322,7 +322,7 @@ func (k *keyHandler) reserveMemory(x *exchange, p parameters) *failure {
 		k.bodiesWait.Add(1)
 		defer k.bodiesWait.Add(-1)
 		if k.largeValues.Acquire(ctx, bytes) != nil {
-			return tooMany("nothing was done, because this node is receiving too many large values; slow down and try again")
+			return tooMany("nothing was done: this node is receiving too many large values; slow down and try again")
 		}
 	}
 	x.reserved = bytes
@@ -339,9 +339,9 @@ func limitRead(x *exchange, limit time.Duration) {
 func checkKey(key string) *failure {
 	switch {
 	case key == "":
-		return refuse(http.StatusBadRequest, "bad_key", "the key is empty; it must have 1 to %d bytes", kv.KeyBytesMax)
+		return refuse(http.StatusBadRequest, "bad_key", "the key is empty; it must be 1 to %d bytes long", kv.KeyBytesMax)
 	case len(key) > kv.KeyBytesMax:
-		return refuse(http.StatusBadRequest, "bad_key", "the key has %d bytes; it must have 1 to %d", len(key), kv.KeyBytesMax)
+		return refuse(http.StatusBadRequest, "bad_key", "the key is %d bytes long; it must be 1 to %d", len(key), kv.KeyBytesMax)
 	case !utf8.ValidString(key):
 		return refuse(http.StatusBadRequest, "bad_key", "the key is not valid UTF-8 after percent-decoding")
 	}

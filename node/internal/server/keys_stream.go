@@ -139,7 +139,7 @@ func (s *stream) run() error {
 		stalled := errors.Is(err, os.ErrDeadlineExceeded) && !s.k.draining.Load()
 		if stalled || errors.Is(err, changes.ErrSlow) {
 			s.k.metrics.watchesCut.Inc()
-			s.k.log.Warn("ended a watch, because its keys change faster than its client reads them, or this node has loaded a snapshot")
+			s.k.log.Warn("closed a watch: its client is reading too slowly, or this node loaded a snapshot")
 		}
 		if err != nil {
 			return err

@@ -33,12 +33,12 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	optional := x.r.Header.Get(lockqueue.HeaderOptional) == "true"
 	if optional && k.waiting.Load() > k.waitingMax/4 {
-		return turnAway(x, "this node keeps its remaining watches for clients that need them")
+		return turnAway(x, "this node is reserving its remaining watches for clients that need them")
 	}
 	if !k.beginWaiting(1) {
 		k.metrics.watchesRefused.Inc()
-		k.log.Warn("refused a watch: too many are open; raise the limit of open files (ulimit -n) or of memory", "limit", k.waitingMax)
-		return turnAway(x, "this node has too many watches; ask another node, or raise its limit of open files (ulimit -n) or of memory")
+		k.log.Warn("refused a watch: too many are open; raise the open file limit (ulimit -n) or the memory limit", "limit", k.waitingMax)
+		return turnAway(x, "this node has too many watches; try another node, or raise its open file limit (ulimit -n) or memory limit")
 	}
 	ctx, cancel := k.deadline(x, p)
 	_, err := k.node.ReadIndex(ctx)
@@ -102,7 +102,7 @@ func parseWatch(r *http.Request) (parameters, changes.Request, *failure) {
 	case f != nil:
 		return p, request, f
 	case p.key != "" && p.prefix != "":
-		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "a watch has either a key or a prefix, not both")
+		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "a watch takes either a key or a prefix, not both")
 	case p.key != "":
 		request.Filter = changes.Filter{Key: p.key, Renewals: p.renewals}
 	}
@@ -111,10 +111,10 @@ func parseWatch(r *http.Request) (parameters, changes.Request, *failure) {
 	}
 	var ok bool
 	if request.Cursor, ok = changes.ParseCursor(p.cursor); !ok {
-		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "cursor %.64q: must be the cursor of a line of a watch, such as 9f2c41d07be3a655-7", p.cursor)
+		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "cursor %.64q: must be a cursor from a watch stream, such as 9f2c41d07be3a655-7", p.cursor)
 	}
 	if r.ContentLength != 0 { // net/http would not notice that the client has gone, and would wait for the body after the stream
-		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "a watch has no body; put its parameters into the query")
+		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "a watch takes no body; pass its parameters in the query string")
 	}
 	return p, request, nil
 }

@@ -173,8 +173,8 @@ func TestABadTTLOrWatchGetsOneClearError(t *testing.T) {
 	m := startOne(t, nil)
 	for request, says := range map[string]string{
 		"PUT /k?ttl=10": "with a unit", "PUT /k?ttl=1ms": "from 100ms", "DELETE /k?ttl=1s": "unknown parameter", "GET /v1/kv?values=yes": "true or false",
-		"GET /v1/watch?key=a&prefix=b": "not both", "GET /v1/watch?key=": "leave it out", "GET /v1/watch?cursor=17": "the cursor of a line",
-		"GET /v1/watch?progress=0s": "from 100ms", "GET /v1/watch": "no body", "GET /v1/kv?at=0": "the index of the first page",
+		"GET /v1/watch?key=a&prefix=b": "not both", "GET /v1/watch?key=": "omit it", "GET /v1/watch?cursor=17": "a cursor from a watch stream",
+		"GET /v1/watch?progress=0s": "from 100ms", "GET /v1/watch": "no body", "GET /v1/kv?at=0": "the index of the listing's first page",
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		if f := do(t, m, method, path, "v").wantError(t, 400, "bad_parameter"); !strings.Contains(f.Message, says) {

@@ -21,7 +21,7 @@ func (k *keyHandler) putAnyValue(x *exchange, key string) *failure { return k.pu
 
 func (k *keyHandler) putKey(x *exchange, key string, emptyAllowed bool) *failure {
 	if x.r.Header.Get("Content-Range") != "" {
-		return refuse(http.StatusBadRequest, "bad_body", "the header Content-Range is not allowed, because a value cannot be written in parts") // RFC 9110 §14.5
+		return refuse(http.StatusBadRequest, "bad_body", "Content-Range is not allowed: partial writes are not supported") // RFC 9110 §14.5
 	}
 	contentType, f := storedType(x.r.Header)
 	if f != nil {
@@ -93,7 +93,7 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 }
 
 func staleWrite() *failure {
-	return refuse(http.StatusBadRequest, "bad_parameter", "consistency=stale is only for reads, and for transactions that only read; a write is always linearizable")
+	return refuse(http.StatusBadRequest, "bad_parameter", "consistency=stale is only for reads, and for transactions that only read; writes are always linearizable")
 }
 
 // proposeWrite proposes the command and replies with its result. A follower forwards the command to the leader.
@@ -179,13 +179,13 @@ func (k *keyHandler) replyHead(x *exchange, applied node.Applied, result kv.Resu
 	switch {
 	case errors.Is(result.Err, kv.ErrKeyReused):
 		return refuse(http.StatusUnprocessableEntity, "idempotency_key_reused",
-			"nothing was done, because an earlier request with this Idempotency-Key had another method, key, value, content type, ttl or condition; send a new Idempotency-Key with each new request")
+			"nothing was done: this Idempotency-Key was already used with a different method, key, value, content type, ttl or condition; use a new Idempotency-Key for each new request")
 	case errors.Is(result.Err, kv.ErrKeyForgotten):
 		return refuse(http.StatusConflict, "idempotency_key_forgotten",
-			"this request had no effect, because the cluster may have forgotten its Idempotency-Key, or has got the same request with this key and another token. You may have sent it before: read the stored value to see whether the earlier request took effect. If not, send the request again, with a new Idempotency-Key, and with the Raft-Index of this reply as Idempotency-Since")
+			"this request had no effect: the cluster may have forgotten its Idempotency-Key, or received the same request and key under another token. If you sent it before, read the stored value to see whether that attempt took effect. If it didn't, resend it with a new Idempotency-Key, and with this response's Raft-Index as Idempotency-Since")
 	case errors.Is(result.Err, kv.ErrTracesFull):
-		f := tooMany("nothing was done, because the cluster must remember each Idempotency-Key for %v, and has no room for more from this caller; "+
-			"also send Idempotency-Since, which needs no room, or try again later", upkeep.RetryWindow)
+		f := tooMany("nothing was done: the cluster must remember each Idempotency-Key for %v, and this caller's quota is used up; "+
+			"also send Idempotency-Since, which uses no quota, or try again later", upkeep.RetryWindow)
 		f.code = "too_many_idempotency_keys"
 		return f
 	case result.Err != nil:

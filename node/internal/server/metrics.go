@@ -34,19 +34,19 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftd_http_requests_total", Help: "Requests answered, by route, method and status code."}, []string{"route", "method", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "raftd_http_request_duration_seconds", Help: "Time from the arrival of the request's headers to the end of the reply.",
+			Name: "raftd_http_request_duration_seconds", Help: "Time from receiving the request headers to the end of the response.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60}}, []string{"route", "method"}),
 		proposal: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftd_proposals_total", Help: "Commands and membership changes that clients sent to this node, by operation and outcome."}, []string{"operation", "outcome"}),
 		watchesRefused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "raftd_watches_refused_total", Help: "Watches that were refused, because this node had too many."}),
+			Name: "raftd_watches_refused_total", Help: "Watches rejected because this node had too many."}),
 		watchesCut: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "raftd_watches_cut_total", Help: "Watches that were ended inside a state or a change, because the node had to free it, or the client had stopped reading."}),
+			Name: "raftd_watches_cut_total", Help: "Watches closed in the middle of a state or a change, because the node had to free it or the client stopped reading."}),
 	}
 	m.putsDone = sync.OnceValue(func() prometheus.Counter { return m.proposal.WithLabelValues("put", "done") })
-	inFlight := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_http_in_flight", Help: "Requests for keys that this node is serving."},
+	inFlight := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_http_in_flight", Help: "Key requests in flight on this node."},
 		func() float64 { return float64(s.keys.inFlight.Load()) })
-	eventStreams := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_event_streams", Help: "Clients that follow the events of this node."},
+	eventStreams := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_event_streams", Help: "Clients subscribed to this node's events."},
 		func() float64 { return float64(s.admin.eventStreams.Load()) })
 	watches := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_watches", Help: "Open watches at this node."},
 		func() float64 { return float64(s.hub.Watchers()) })
@@ -54,7 +54,7 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 		Name: "raftd_watches_limit", Help: "Value of raftd_watches at which this node refuses watches."},
 		func() float64 { return float64(s.keys.waitingMax) })
 	watchResets := prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "raftd_watch_resets_total", Help: "Times that a watch got the whole state again, instead of the changes."},
+		Name: "raftd_watch_resets_total", Help: "Times a watch was resent the full state instead of the changes."},
 		func() float64 { return float64(s.hub.Resets()) })
 	registry := prometheus.NewRegistry()
 	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams,
@@ -166,7 +166,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 			gauge("raft_snapshot_age_seconds", "Time since the latest snapshot was taken.", time.Since(taken).Seconds())
 		}
 	}
-	gauge("raft_pending_commands", "Commands that were proposed on this node and are not answered yet.", float64(s.Pending))
+	gauge("raft_pending_commands", "Commands proposed on this node that are still awaiting a response.", float64(s.Pending))
 	counter("raft_leader_changes_total", "Number of times that this node learned of a new leader.", float64(s.LeaderChanges))
 	counter("raft_elections_total", "Elections that this node started.", float64(s.Elections))
 	counter("raft_snapshots_installed_total", "Snapshots from a leader that replaced this node's state.", float64(s.Installs))
@@ -184,8 +184,8 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raftd_keys", "Keys in the store.", float64(c.store.Len()))
 	gauge("raftd_expiring_keys", "Keys with a ttl.", float64(c.store.Timers().Keys))
 	used, _ := c.store.StateBytes()
-	gauge("raftd_data_bytes", "Estimated memory of the keys, the values and the remembered results of transactions.", float64(used))
-	gauge("raftd_results_bytes", "Part of raftd_data_bytes for the remembered results of transactions.", float64(c.store.ResultsBytes()))
+	gauge("raftd_data_bytes", "Estimated memory used by keys, values and stored transaction results.", float64(used))
+	gauge("raftd_results_bytes", "Part of raftd_data_bytes used by stored transaction results.", float64(c.store.ResultsBytes()))
 	if s.StateBytesMax > 0 {
 		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which this node, as the leader, refuses writes that add data.", float64(s.StateBytesMax))
 	}

@@ -25,7 +25,7 @@ func Address(text string) (string, error) {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.IsUnspecified() || ip.IsMulticast() {
-			return "", errors.New("an unspecified or multicast address is not the address of a node")
+			return "", errors.New("a node cannot have an unspecified or multicast address")
 		}
 		if strings.ContainsFunc(ip.Zone(), notInName) {
 			return "", fmt.Errorf("the zone %q is not the name or number of a network interface", ip.Zone())
@@ -37,7 +37,7 @@ func Address(text string) (string, error) {
 	}
 	for _, c := range host {
 		if notInName(c) {
-			return "", fmt.Errorf("%q cannot be in a host name", c)
+			return "", fmt.Errorf("%q is not allowed in a host name", c)
 		}
 	}
 	return net.JoinHostPort(strings.ToLower(host), port), nil

@@ -113,7 +113,7 @@ func homeText(r homeReply) string {
 		line("", "%q", key) // quoted, because a key may contain control characters
 	}
 	if r.KeysCapped {
-		line("", "... the first %d only; %s %s/v1/kv lists all", homeKeysMax, r.Curl, r.URL)
+		line("", "... showing the first %d; %s %s/v1/kv lists all", homeKeysMax, r.Curl, r.URL)
 	}
 	fmt.Fprintf(&b, "\ntry\n  %[1]s -X PUT %[2]s/keyx -H 'Content-Type: application/json' -d '{\"key\":\"value\"}'\n"+
 		"  %[1]s %[2]s/keyx\n  %[1]s -X DELETE %[2]s/keyx\n"+
@@ -130,7 +130,7 @@ func (r statusReply) roleWords() string {
 	case r.Removed:
 		return r.Role + " (removed from its cluster)"
 	case strings.Contains(r.DiskError, lostFilesText):
-		return r.Role + " (serves nothing: its data directory has lost files; see /readyz)"
+		return r.Role + " (not serving: its data directory has lost files; see /readyz)"
 	case r.Learner:
 		return r.Role + " (learner, no vote yet)"
 	}

@@ -141,7 +141,7 @@ func (l liveSource) View(ctx context.Context, address string) (json.RawMessage, 
 	defer body.Close()
 	view, err := io.ReadAll(io.LimitReader(body, viewBytesMax))
 	if err == nil && !json.Valid(view) {
-		err = fmt.Errorf("the reply from %s is not JSON: the program there is not raftd, or has another version", address)
+		err = fmt.Errorf("the response from %s is not JSON: the server is not raftd, or runs another version", address)
 	}
 	return view, err
 }
@@ -180,7 +180,7 @@ func (l liveSource) get(ctx context.Context, address, path string) (io.ReadClose
 	}
 	if response.StatusCode != http.StatusOK {
 		response.Body.Close()
-		return nil, fmt.Errorf("the node replied with status %s", response.Status)
+		return nil, fmt.Errorf("the node returned status %s", response.Status)
 	}
 	return response.Body, nil
 }

@@ -119,7 +119,7 @@ func TestReadinessNamesTheFailedCheck(t *testing.T) {
 		"removed":    {func(s *node.Status) { s.Configuration.Members = nil }, "[-]member failed: not in the configuration"},
 		"other data": {func(s *node.Status) { s.Differences = []node.Difference{{Index: 7, Replace: s.ID}} }, "after entry 7: remove this node from the cluster"},
 		"disk":       {func(s *node.Status) { s.DiskErr = fmt.Errorf("wal: sync: input/output error") }, "[-]disk failed: wal: sync: input/output error"},
-		"outdated":   {func(s *node.Status) { s.Outdated = "it lacks entry 7" }, "[-]data failed: it lacks entry 7; this node runs on an older copy"},
+		"outdated":   {func(s *node.Status) { s.Outdated = "it lacks entry 7" }, "[-]data failed: it lacks entry 7; this node is running on an older copy"},
 	} {
 		fake.changeStatus(func(s node.Status) node.Status { c.change(&s); return s })
 		if r := callHandler(m.server, "GET", "/readyz", ""); r.code != 503 || !strings.Contains(r.body, c.says) || r.h.Get("Retry-After") != "1" {

@@ -26,7 +26,7 @@ func checkHeaders(r *http.Request) *failure {
 	if size <= headerBytesMax {
 		return nil
 	}
-	return refuse(http.StatusRequestHeaderFieldsTooLarge, "headers_too_large", "the URL and the headers have %d bytes; they must have at most %d", size, headerBytesMax)
+	return refuse(http.StatusRequestHeaderFieldsTooLarge, "headers_too_large", "the URL and headers total %d bytes; the limit is %d", size, headerBytesMax)
 }
 
 // parameters are the parsed query parameters of a request.
@@ -78,7 +78,7 @@ func parseParameters(r *http.Request, allowed ...string) (parameters, *failure) 
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return p, refuse(http.StatusBadRequest, "bad_parameter", "the query cannot be parsed: %v", err)
+		return p, refuse(http.StatusBadRequest, "bad_parameter", "cannot parse the query: %v", err)
 	}
 	for name, values := range query {
 		switch {
@@ -101,7 +101,7 @@ func (p *parameters) set(name, value string) (rule string) {
 	case "timeout":
 		p.timeout, err = time.ParseDuration(value)
 		if err != nil || p.timeout <= 0 || p.timeout > timeoutMax {
-			return fmt.Sprintf("a duration such as 500ms or 2s, above 0 and at most %v", timeoutMax)
+			return fmt.Sprintf("a positive duration such as 500ms or 2s, at most %v", timeoutMax)
 		}
 	case "consistency":
 		p.stale = value == "stale"
@@ -117,17 +117,17 @@ func (p *parameters) set(name, value string) (rule string) {
 	case "min_index":
 		n, err := strconv.ParseUint(value, 10, 64)
 		if err != nil {
-			return "a log index, such as the Raft-Index of a reply"
+			return "a log index, such as a response's Raft-Index"
 		}
 		p.minIndex = raft.Index(n)
 	case "at":
 		n, err := strconv.ParseUint(value, 10, 64)
 		if p.at = raft.Index(n); err != nil || n == 0 {
-			return "the index of the first page of the list"
+			return "the index of the listing's first page"
 		}
 	case "to":
 		if p.to = value; value == "" || len(value) > 260 {
-			return "the address or the id of a member, as GET /__pyraft/peers lists them"
+			return "a member's address or ID, as listed by GET /__pyraft/peers"
 		}
 	case "limit":
 		p.limit, err = strconv.Atoi(value)
@@ -145,14 +145,14 @@ func (p *parameters) set(name, value string) (rule string) {
 		return setBool(&p.count, value)
 	case "delimiter":
 		if value == "" {
-			return "the text that separates the levels of a key, such as /"
+			return "the separator between key levels, such as /"
 		}
 		return setKey(&p.delimiter, value)
 	case "after":
 		return setKey(&p.after, value)
 	case "key":
 		if value == "" {
-			return "a key; leave it out to watch all keys"
+			return "a key; omit it to watch all keys"
 		}
 		return setKey(&p.key, value)
 	case "cursor":

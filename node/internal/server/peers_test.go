@@ -144,10 +144,10 @@ func TestAnInvalidMembershipRequestIsRefused(t *testing.T) {
 		{"a@b:8000", 400, "bad_address", "host name"},
 		{"a%2Fb:8000", 400, "bad_address", "host name"},
 		{strings.Repeat("a", 254) + ":1", 400, "bad_address", "too long"},
-		{gone.Addr().String(), 503, "peer_unreachable", "no node answers at " + gone.Addr().String()},
+		{gone.Addr().String(), 503, "peer_unreachable", "no response from " + gone.Addr().String()},
 		{page, 400, "not_a_member", "is not raftd"},
 		{otherCluster.address, 409, "other_cluster", "belongs to cluster 0000000000000bad"},
-		{sameID.address, 409, "member_exists", "already a member with another address, " + m.address},
+		{sameID.address, 409, "member_exists", "already a member under another address, " + m.address},
 	} {
 		r := do(t, m, "PUT", "/__pyraft/peer/"+c.address, "")
 		f := r.wantError(t, c.status, c.code)
@@ -228,7 +228,7 @@ func TestARemovalThatWouldStopTheClusterIsRefused(t *testing.T) {
 	leader, running, dead := members[0], members[1], members[2]
 	network.Cut(3, true)
 	f := do(t, running, "DELETE", "/__pyraft/peer/"+running.address, "").wantError(t, 409, "no_majority")
-	if !strings.Contains(f.Message, "still receive a snapshot: "+dead.address+";") {
+	if !strings.Contains(f.Message, "still receiving a snapshot: "+dead.address+";") {
 		t.Errorf("the error message must name only the silent member %s: %s", dead.address, f.Message)
 	}
 	do(t, running, "DELETE", "/__pyraft/peer/"+dead.address, "").want(t, 200)

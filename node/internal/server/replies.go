@@ -107,7 +107,7 @@ func (b *replyBudget) admitBuild(x *exchange) *failure {
 	return nil
 }
 
-const tooManyReplies = "nothing was done, because this node is sending too many large replies; slow down and try again"
+const tooManyReplies = "nothing was done: this node is sending too many large responses; slow down and try again"
 
 // turnAway refuses a request of a kind that has used up its share, and frees its connection for other kinds.
 func turnAway(x *exchange, message string) *failure {

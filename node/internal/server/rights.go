@@ -71,11 +71,11 @@ func covers(prefixes []string, keys string) bool {
 func (r *rights) explain(a action, keys string) string {
 	switch {
 	case a == operate:
-		return "this token is only for keys; use the token of --token-file"
+		return "this token is only for keys; use the --token-file token"
 	case a == readMetrics:
-		return "this token is only for keys; use the token of --read-token-file"
+		return "this token is only for keys; use the --read-token-file token"
 	case !r.ofGrant:
-		return "this token may only read; use the token of --app-token-file"
+		return "this token may only read; use the --app-token-file token"
 	}
 
 	verb, prefixes := "read", r.read
@@ -90,11 +90,11 @@ func (r *rights) explain(a action, keys string) string {
 	const shownMax = 8
 	switch {
 	case len(prefixes) == 0:
-		return fmt.Sprintf("the token %s may not %s %s, nor any other key", r.name, verb, what)
+		return fmt.Sprintf("the token %s may not %s %s, or any other key", r.name, verb, what)
 	case len(prefixes) > shownMax:
-		return fmt.Sprintf("the token %s may not %s %s, but only keys with one of its %d prefixes in --rights-file", r.name, verb, what, len(prefixes))
+		return fmt.Sprintf("the token %s may not %s %s; it is limited to its %d prefixes in --rights-file", r.name, verb, what, len(prefixes))
 	}
-	return fmt.Sprintf("the token %s may not %s %s, but only keys with the prefixes %q", r.name, verb, what, prefixes)
+	return fmt.Sprintf("the token %s may not %s %s; it is limited to the prefixes %q", r.name, verb, what, prefixes)
 }
 
 // permitTxn asks permit about each condition and each operation. It includes the branch that will not be executed, because the choice of

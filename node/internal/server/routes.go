@@ -116,7 +116,7 @@ func (s *Server) newRouter(notFound http.HandlerFunc) *httprouter.Router {
 // shortRoutes returns a router for the keys without a prefix, such as /color.
 func (s *Server) shortRoutes() *httprouter.Router {
 	router := s.newRouter(func(w http.ResponseWriter, _ *http.Request) {
-		s.fail(w.(*exchange), refuse(http.StatusNotFound, "not_found", "no such route; to use a key that contains /, write %%2F for each /, or use /v1/kv/…"))
+		s.fail(w.(*exchange), refuse(http.StatusNotFound, "not_found", "no such route; for a key that contains /, escape each / as %%2F, or use /v1/kv/…"))
 	})
 	s.keyRoutes(router, "/:key", "/{key}", s.keys.putValue, url.PathUnescape)
 	return router
@@ -210,7 +210,7 @@ func (s *Server) noSuchMethod(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && strings.Contains(allowed, http.MethodPut) { // curl -d sends POST
 		advice = "use PUT, as in curl -X PUT"
 	}
-	s.fail(x, refuse(http.StatusMethodNotAllowed, "method_not_allowed", "this route does not allow the method %s; %s", r.Method, advice))
+	s.fail(x, refuse(http.StatusMethodNotAllowed, "method_not_allowed", "method %s is not allowed on this route; %s", r.Method, advice))
 }
 
 func reservedName(path string) *failure {

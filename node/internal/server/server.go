@@ -316,7 +316,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := s.origin.Check(r); err != nil {
-		s.fail(x, refuse(http.StatusForbidden, "cross_origin", "a web page of another site may not write to this node"))
+		s.fail(x, refuse(http.StatusForbidden, "cross_origin", "cross-origin writes are not allowed"))
 		return
 	}
 	s.dispatch(x)

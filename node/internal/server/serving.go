@@ -82,13 +82,13 @@ func (s *serving) problem() string {
 	case failed && refusal(latest.err) == nil:
 		return strings.TrimPrefix(latest.err.Error(), "node: ")
 	case failed, !s.succeededLately():
-		return "no leader has confirmed a read of this node lately; check that this node can connect to the other nodes"
+		return "no leader has confirmed a read for this node recently; check that it can connect to its peers"
 	}
 	return ""
 }
 
-var notCaughtUp = unavailable("behind", "this node has not caught up with a leader since it started, so its data may be older than what it has served before; "+
-	"ask a node that has not restarted, or start a majority of the nodes")
+var notCaughtUp = unavailable("behind", "this node has not caught up with a leader since it started, so its data may be older than what it served before; "+
+	"try a node that has not restarted, or start a majority of the nodes")
 
 // admitStale returns nil if this node may serve its local state, which is then at least as new as all that it has served before.
 func (s *shared) admitStale(x *exchange, p parameters) *failure {

@@ -154,7 +154,7 @@ func differenceReplies(status node.Status) []differenceReply {
 // majority, the node is not ready. If no majority has the same state, only the leader is ready, so that all clients read the
 // same state.
 func sameState(status node.Status) (detail string, ok bool) {
-	detail = "no difference from other nodes was found"
+	detail = "no divergence from other nodes found"
 	for _, d := range status.Differences {
 		if d.Replace == status.ID || d.Replace == 0 && status.Role != raft.Leader {
 			return fmt.Sprintf("differs from the state of %s after entry %d: remove this node from the cluster, stop it, empty its data directory and start it with --join",

@@ -173,7 +173,7 @@ func (t *TLS) problem() string {
 	c := t.current.Load()
 	switch {
 	case c.caDropped:
-		return "this node cannot load the CA file " + t.ca.name + ", and trusts no other node; its log has the reason"
+		return "this node cannot load the CA file " + t.ca.name + ", so it trusts no other node; see its log"
 	case time.Now().After(c.expires):
 		return "the certificate " + t.certificate.name + " or its CA expired at " + c.expires.UTC().Format(time.DateTime) + " UTC"
 	}
@@ -193,7 +193,7 @@ func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.
 	for {
 		if left := time.Until(t.Expires()); left < expiryWarning && time.Since(warned) >= expiryRepeat {
 			warned = time.Now()
-			logger.Warn("the certificate expires soon: replace its files, no restart is needed",
+			logger.Warn("the certificate expires soon: replace its files (no restart needed)",
 				"expires", t.Expires().UTC().Format(time.DateTime), "days", int(left.Hours()/24), "file", t.certificate.name)
 		}
 		if !reload.Await(ctx, signals) {
@@ -202,7 +202,7 @@ func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.
 
 		changed, err := t.Reload()
 		if err != nil {
-			logger.Error("cannot load the new certificates; the node keeps its old certificate, but the CAs of an invalid file only for "+reload.Grace.String(), "error", err)
+			logger.Error("cannot load the new certificates; keeping the old certificate, but an invalid file's CAs only for "+reload.Grace.String(), "error", err)
 		}
 		if changed {
 			warned = time.Time{}
@@ -232,7 +232,7 @@ func (c *credentials) covers(address string) error {
 		return fmt.Errorf("server: parse address %s: %w", address, err)
 	}
 	if err := c.certificate.Leaf.VerifyHostname(host); err != nil {
-		return fmt.Errorf("server: other nodes dial %s and would refuse this certificate: %w; make a certificate with that name, or change --advertise", address, err)
+		return fmt.Errorf("server: other nodes dial %s and would refuse this certificate: %w; issue a certificate for that name, or change --advertise", address, err)
 	}
 	return nil
 }
@@ -332,7 +332,7 @@ func (t *TLS) Dial(dial dialFunc) dialFunc {
 				return dial(ctx, network, address)
 			}
 			if understandsNoTLS(err) {
-				err = fmt.Errorf("%w; the other node does not use TLS: to switch TLS on in a running cluster, start the nodes with --tls-optional first", err)
+				err = fmt.Errorf("%w; the other node does not use TLS: to enable TLS in a running cluster, start the nodes with --tls-optional first", err)
 			}
 			return nil, fmt.Errorf("server: TLS handshake with %s: %w", address, err)
 		}

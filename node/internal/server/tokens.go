@@ -46,7 +46,7 @@ func (t *Tokens) Set(all, app, read []string, grants []Grant) error {
 
 	required := t.required() || len(all) > 0
 	if !required && len(app)+len(read)+len(grants) > 0 {
-		return errors.New("server: a token with fewer rights needs one with all rights, because without it every caller has all rights")
+		return errors.New("server: a restricted token requires a full-access token; without one, every caller has full access")
 	}
 	err := checkTokens(all, app, read)
 	if err != nil {
@@ -81,7 +81,7 @@ func (t *Tokens) problem() string {
 	if files == nil || len(*files) == 0 {
 		return ""
 	}
-	return "this node cannot load " + strings.Join(*files, " and ") + ", and has dropped the tokens that were there; its log has the reason"
+	return "this node cannot load " + strings.Join(*files, " and ") + ", so it dropped the tokens from there; see its log"
 }
 
 func checkTokens(all, app, read []string) error {
@@ -92,7 +92,7 @@ func checkTokens(all, app, read []string) error {
 
 	switch {
 	case slices.ContainsFunc(slices.Concat(all, lesser), unfitForHeader):
-		return errors.New("server: each token must be printable ASCII without spaces around it, because it is sent in a header")
+		return errors.New("server: each token must be printable ASCII without leading or trailing spaces, because it is sent in a header")
 	case overlap(all, lesser), overlap(app, read):
 		return errors.New("server: tokens with different rights must differ")
 	}
@@ -159,7 +159,7 @@ func (t *Tokens) recheckRead(x *exchange) *failure {
 	if now == x.rights || now != nil && coversAll(now.read, x.rights.read) { // rights are immutable
 		return nil
 	}
-	return unavailable("rights_changed", "the token has lost rights while this read waited; try again")
+	return unavailable("rights_changed", "the token lost permissions while this read was waiting; try again")
 }
 
 // coversAll reports whether each of `wanted` begins with one of the prefixes. A token may have thousands of them.

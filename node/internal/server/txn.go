@@ -30,7 +30,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	case f != nil:
 		return f
 	case c.IfMatch != 0 || c.IfExists || c.IfNoneMatch:
-		return refuse(http.StatusBadRequest, "bad_condition", "a transaction does not accept If-Match and If-None-Match; write its conditions into the list \"if\" of the body")
+		return refuse(http.StatusBadRequest, "bad_condition", "a transaction does not accept If-Match or If-None-Match; put its conditions in the body's \"if\" list")
 	case !p.stale && k.redirects(x, p):
 		return k.sendToLeader(x, p)
 	}
@@ -125,18 +125,18 @@ func inJSON(value []byte) jsonValue {
 func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Result) *failure {
 	switch {
 	case result.Txn.TooLarge:
-		return refuse(http.StatusRequestEntityTooLarge, "too_large", "nothing was done, because the transaction reads values of more than %d bytes in total; read fewer keys", kv.TxnReadBytesMax)
+		return refuse(http.StatusRequestEntityTooLarge, "too_large", "nothing was done: the transaction reads more than %d bytes of values; read fewer keys", kv.TxnReadBytesMax)
 	case result.Txn.NotANumber > 0:
 		name, steps, n := "then", t.Then, result.Txn.NotANumber-1
 		if result.Txn.Failed > 0 {
 			name, steps = "else", t.Else
 		}
-		return refuse(http.StatusConflict, "not_a_number", "nothing was done, because %s[%d] cannot add to the key %q: its value or the sum is not a decimal integer of 64 bits", name, n, steps[n].Key)
+		return refuse(http.StatusConflict, "not_a_number", "nothing was done: %s[%d] cannot add to key %q: its value or the sum is not a 64-bit decimal integer", name, n, steps[n].Key)
 	case result.ConditionFailed():
 		f := conditionFailed(result.Existed, result.Current)
 		_, found, _ := strings.Cut(f.message, ": ")
 		n := result.Txn.Failed - 1
-		f.message = fmt.Sprintf("nothing was done, because if[%d] does not hold for the key %q: %s", n, t.If[n].Key, found)
+		f.message = fmt.Sprintf("nothing was done: condition if[%d] failed for key %q: %s", n, t.If[n].Key, found)
 		return f
 	}
 	steps, reply := t.Executed(result), txnReply{Succeeded: result.Txn.Failed == 0}

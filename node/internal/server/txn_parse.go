@@ -71,7 +71,7 @@ func parseTxn(body []byte) (*kv.Txn, *failure) {
 	_, err := r.ReadToken()
 	switch {
 	case err != io.EOF:
-		return nil, badTxn("more data follows the transaction in the body")
+		return nil, badTxn("unexpected data after the transaction in the body")
 	case len(t.If)+len(t.Then)+len(t.Else) == 0:
 		return nil, badTxn(`the transaction is empty; an example is {"then":[{"put":"a","value":"1"}]}`)
 	}
@@ -97,7 +97,7 @@ func (r *txnReader) condition(what element) (c kv.Condition, f *failure) {
 	case "version":
 		n, err := strconv.ParseUint(fields.number("version"), 10, 64)
 		if err != nil || n == 0 {
-			return c, badTxn("%s: the version must be the ETag of the key without its quotes, such as 17; for a missing key, use \"absent\":true", what)
+			return c, badTxn("%s: the version must be the key's ETag without quotes, such as 17; for a missing key, use \"absent\":true", what)
 		}
 		c.Test = kv.HasVersion
 		c.Version = raft.Index(n)
@@ -136,9 +136,9 @@ func (r *txnReader) step(what element) (s kv.Step, f *failure) {
 	hasExpiry := fields.has("ttl") || s.KeepTTL
 	switch {
 	case fields.has("by") && s.Op != kv.Add:
-		return s, badTxn("%s: only an add may have the field by", what)
+		return s, badTxn("%s: the field by is only valid for add", what)
 	case hasValue && s.Op != kv.Put, hasExpiry && s.Op != kv.Put && s.Op != kv.Add:
-		return s, badTxn("%s: only a put may have a value or a content type, and only a put or an add a ttl or keep_ttl", what)
+		return s, badTxn("%s: a value or content type is only valid for put, and ttl or keep_ttl only for put and add", what)
 	}
 
 	if fields.has("ttl") {
@@ -163,7 +163,7 @@ func summandOf(what element, fields fields) (int64, *failure) {
 	}
 	by, err := strconv.ParseInt(fields.number("by"), 10, 64)
 	if err != nil {
-		return 0, badTxn("%s: the field by must be an integer of 64 bits", what)
+		return 0, badTxn("%s: the field by must be a 64-bit integer", what)
 	}
 	return by, nil
 }
@@ -216,7 +216,7 @@ func keyOrPrefixOf(what element, fields fields, op string) (string, *failure) {
 	case emptyPrefix:
 		return "", badTxn(`%s: the prefix is empty; give one, such as "app/", or add "all":true to delete all keys`, what)
 	case all:
-		return "", badTxn(`%s: "all":true deletes all keys, and belongs only to "delete_prefix":""`, what)
+		return "", badTxn(`%s: "all":true deletes all keys, and is only valid with "delete_prefix":""`, what)
 	}
 	return keyOf(what, fields, op)
 }
@@ -227,7 +227,7 @@ func valueOf(what element, fields fields) ([]byte, *failure) {
 	}
 	value, err := base64.StdEncoding.AppendDecode([]byte{}, fields.text("base64"))
 	if err != nil {
-		return nil, badTxn("%s: the field base64 is not valid: %v", what, err)
+		return nil, badTxn("%s: invalid base64: %v", what, err)
 	}
 	return value, nil
 }

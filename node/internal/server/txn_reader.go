@@ -90,7 +90,7 @@ func (r *txnReader) object(what element, allowed []string, field func(name strin
 		name := unquote(quoted)
 		i := slices.IndexFunc(allowed, func(known string) bool { return known == string(name) })
 		if i < 0 {
-			return badTxn("%s has the unknown field %.64q; it may have: %s", what, name, strings.Join(allowed, ", "))
+			return badTxn("%s has the unknown field %.64q; valid fields: %s", what, name, strings.Join(allowed, ", "))
 		}
 		f = field(allowed[i])
 		if f != nil {
@@ -109,7 +109,7 @@ func readList[T any](r *txnReader, name string, to *[]T, read func(element) (T, 
 	case f != nil, kind == jsontext.KindNull:
 		return f
 	case kind != jsontext.KindBeginArray:
-		return badTxn("%s must be a JSON list", name)
+		return badTxn("%s must be a JSON array", name)
 	}
 
 	*to = []T{}

@@ -36,7 +36,7 @@ func TestATransactionChecksReadsAndWritesTogether(t *testing.T) {
 		}
 		stale := fmt.Sprintf(`{"if":[{"key":"none","absent":true},{"key":%[1]q,"version":%[2]s}],"then":[{"delete":%[1]q}]`, key, v)
 		f := txn(t, m, stale+`}`).wantError(t, 412, "condition_failed")
-		if !strings.Contains(f.Message, fmt.Sprintf(`if[1] does not hold for the key %q: the ETag`, key)) || !strings.Contains(f.Message, now) {
+		if !strings.Contains(f.Message, fmt.Sprintf(`if[1] failed for key %q: the key's current ETag`, key)) || !strings.Contains(f.Message, now) {
 			t.Errorf("the refusal says %q, want the condition, the key and its version", f.Message)
 		}
 		other := txn(t, m, stale+fmt.Sprintf(`,"else":[{"get":%q}]}`, key)).want(t, 200)
@@ -75,8 +75,8 @@ func TestABadTransactionGetsOneClearError(t *testing.T) {
 		{`[]`, "bad_transaction", "the body must be a JSON object"},
 		{`{}`, "bad_transaction", "the transaction is empty"},
 		{`{"then":[{"get":"k"}]`, "bad_transaction", "not valid JSON"},
-		{`{"then":[{"get":"k"}]}{}`, "bad_transaction", "more data follows"},
-		{`{"then":{"get":"k"}}`, "bad_transaction", "then must be a JSON list"},
+		{`{"then":[{"get":"k"}]}{}`, "bad_transaction", "unexpected data after"},
+		{`{"then":{"get":"k"}}`, "bad_transaction", "then must be a JSON array"},
 		{`{"then":[{"get":"k"},]}`, "bad_transaction", "not valid JSON"},
 		{`{"then":[{"get":"k",}]}`, "bad_transaction", "not valid JSON"},
 		{`{"then":[{"get":"k","g\u0065t":null}]}`, "bad_transaction", `then[0] has the field "get" twice`},
@@ -84,21 +84,21 @@ func TestABadTransactionGetsOneClearError(t *testing.T) {
 		{`{"then":[],"then":[]}`, "bad_transaction", `the field "then" twice`},
 		{`{"then":[{"get":"k"},{"get":"k","put":"k"}]}`, "bad_transaction", "then[1] must have exactly one of the fields get, put, delete, add, renew and delete_prefix"},
 		{`{"then":[{"put":"k","value":"v","ttl":"10"}]}`, "bad_transaction", "then[0]: the ttl must be a duration with a unit"},
-		{`{"then":[{"delete":"k","ttl":"10s"}]}`, "bad_transaction", "only a put or an add a ttl"},
-		{`{"then":[{"add":"k","by":0.5}]}`, "bad_transaction", "by must be an integer"},
-		{`{"then":[{"put":"k","value":"v","by":1}]}`, "bad_transaction", "only an add"},
+		{`{"then":[{"delete":"k","ttl":"10s"}]}`, "bad_transaction", "ttl or keep_ttl only for put and add"},
+		{`{"then":[{"add":"k","by":0.5}]}`, "bad_transaction", "by must be a 64-bit integer"},
+		{`{"then":[{"put":"k","value":"v","by":1}]}`, "bad_transaction", "only valid for add"},
 		{`{"then":[{"put":"k"}]}`, "bad_transaction", "then[0]: a put must have exactly one of the fields value and base64"},
 		{`{"then":[{"put":"k","value":7}]}`, "bad_transaction", `then[0]: the field "value" must be a string`},
 		{`{"then":[{"put":"k","value":"a","value":"b"}]}`, "bad_transaction", `then[0] has the field "value" twice`},
-		{`{"then":[{"put":"k","base64":"?"}]}`, "bad_transaction", "then[0]: the field base64 is not valid"},
+		{`{"then":[{"put":"k","base64":"?"}]}`, "bad_transaction", "then[0]: invalid base64"},
 		{`{"then":[{"put":"k","value":"x","content_type":"text/html"}]}`, "bad_transaction", "the content type must be"},
 		{`{"then":[{"put":"k","value":"{","content_type":"application/json"}]}`, "bad_json", "then[0]"},
-		{`{"then":[{"delete":"k","value":"x"}]}`, "bad_transaction", "only a put"},
+		{`{"then":[{"delete":"k","value":"x"}]}`, "bad_transaction", "only valid for put"},
 		{`{"else":[{"get":""}]}`, "bad_key", "else[0]: the key is empty"},
 		{`{"if":[{"key":"k"}]}`, "bad_transaction", "if[0] must have exactly one of"},
 		{`{"if":[{"version":1}]}`, "bad_key", "if[0]: the key is empty"},
 		{`{"if":[{"key":"k","version":0}]}`, "bad_transaction", `use "absent":true`},
-		{`{"if":[{"key":"k","version":1.5}]}`, "bad_transaction", "the ETag of the key without its quotes"},
+		{`{"if":[{"key":"k","version":1.5}]}`, "bad_transaction", "the key's ETag without quotes"},
 		{`{"then":[` + long(kv.TxnStepsMax+1) + `]}`, "bad_transaction", `the list "then" has more than 128 elements`},
 		{"{\"then\":[{\"get\":\"\xff\"}]}", "bad_transaction", "not UTF-8"},
 		{`{"then":[{"put":"k","value":"\ud83d"}]}`, "bad_transaction", "surrogate"},

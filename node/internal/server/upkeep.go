@@ -55,7 +55,7 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 			_, err := s.node.Node.Propose(limited, command) // not held: the next leader decides for itself
 			cancel()
 			if errors.Is(err, node.ErrMemberTooOld) {
-				s.log.Warn("cannot free the remembered results of transactions", "error", err)
+				s.log.Warn("cannot free stored transaction results", "error", err)
 			}
 			if err != nil || !more {
 				return // after an error, the next call decides anew
@@ -71,8 +71,8 @@ func (s *shared) blameResults(f *failure, err error) {
 	}
 	l := upkeep.Leadership{StateBytesMax: s.node.Status().StateBytesMax, DiskFull: errors.Is(err, node.ErrDiskFull)}
 	if results := s.store.ResultsBytes(); results > upkeep.ResultsMax(s.store, l) {
-		f.message += fmt.Sprintf(". Remembered results of transactions use %d bytes of it, and the leader frees them by itself: "+
-			"try again; if this lasts, upgrade the member that the log of the leader names", results)
+		f.message += fmt.Sprintf(". Stored transaction results take up %d bytes, which the leader frees automatically: "+
+			"try again; if this persists, upgrade the member named in the leader's log", results)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestDamageAtEveryByteIsFound(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "join again") || !strings.Contains(err.Error(), "at byte") {
+			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "rejoin it") || !strings.Contains(err.Error(), "at byte") {
 				t.Fatalf("after the damage %q at byte %d, the reader returned the error %v, want ErrDamaged with advice", what, at8, err)
 			}
 

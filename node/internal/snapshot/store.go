@@ -189,7 +189,7 @@ func (st *Store) explain(n string, err error) error {
 		return fmt.Errorf("%w %s %w", ErrUnreadable, path, err)
 	}
 	return fmt.Errorf("%w: %s %w; nothing was changed. The log may lack the entries that the snapshot covers, so this node's "+
-		"state cannot be restored: keep the directory for inspection, remove the node from the cluster, and let it join again with an empty directory, as a new node",
+		"state cannot be restored: keep the directory for inspection, remove the node from the cluster, and rejoin it as a new node with an empty directory",
 		ErrDamaged, path, err)
 }
 

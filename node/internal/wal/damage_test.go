@@ -151,7 +151,7 @@ func TestDamageToSyncedBytesIsReported(t *testing.T) {
 func checkRefusal(t *testing.T, what string, err error, fsys vfs.FS, disk disk, file string, damaged []byte) {
 	t.Helper()
 	var corrupt *CorruptError
-	if !errors.Is(err, ErrCorrupt) || !errors.As(err, &corrupt) || !strings.Contains(err.Error(), "join again") {
+	if !errors.Is(err, ErrCorrupt) || !errors.As(err, &corrupt) || !strings.Contains(err.Error(), "rejoin it") {
 		t.Fatalf("%s: Open returns %v, want a CorruptError that contains \"join again\"", what, err)
 	}
 	after := snapshot(t, fsys)

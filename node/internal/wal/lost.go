@@ -11,7 +11,7 @@ import (
 )
 
 // ErrLost means that another program has deleted, emptied, moved or replaced files of an open log. A restart would not find what the log writes.
-var ErrLost = errors.New("wal: the data directory has lost files while the node ran; if they were only moved, move them back and restart this node; " +
+var ErrLost = errors.New("wal: the data directory has lost files while the node was running; if they were only moved, move them back and restart this node; " +
 	"if they are gone and other nodes have lost theirs too, save the data with raftd backup before you stop any node; otherwise replace this node")
 
 // CheckFiles returns ErrLost if the directory certainly lacks a file that the log needs, and nil otherwise. It also works after the log has failed.

@@ -50,7 +50,7 @@ func (l *Log) Sync() error {
 
 // fail makes the log unusable. Every later call of a method returns an error that contains err.
 func (l *Log) fail(err error) error {
-	l.failure = fmt.Errorf("wal: the log in %s cannot be written any more; open it again to find out what is on the disk: %w", l.dir, err)
+	l.failure = fmt.Errorf("wal: the log in %s is no longer writable; reopen it to find out what is on disk: %w", l.dir, err)
 	return l.failure
 }
 

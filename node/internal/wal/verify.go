@@ -23,7 +23,7 @@ func Verify(fsys vfs.FS, dir string, w io.Writer) (Recovered, error) {
 	}
 	out := bufio.NewWriter(w)
 	if inUse {
-		fmt.Fprintln(out, "in use       by a running node; entries that it writes now are not checked")
+		fmt.Fprintln(out, "in use       by a running node; entries written from now on are not checked")
 	}
 	var s scan
 	var t tail
