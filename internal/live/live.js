@@ -107,7 +107,7 @@
     const out = m.removed || (v && v.removed) || (s.leader && !of(s.leader.v.peers, m.address));
     const others = s.members.filter((o) => o !== m && o.fresh);
     const isolated = m.fresh && others.length > 0 && others.every((o) => states.get(m.address + ">" + o.address) === "cut" || states.get(o.address + ">" + m.address) === "cut");
-    const role = m.down ? "not running" : !m.fresh ? "no answer" : learner ? "learner" : v.role === "leader" && s.leader !== m ? "old leader" : v.role;
+    const role = m.down ? "not running" : !m.fresh ? "no response" : learner ? "learner" : v.role === "leader" && s.leader !== m ? "old leader" : v.role;
     const classes = [`t${(v ? v.term : 0) % 6}`, m.down ? "down" : !m.fresh ? "silent" : "", m.fresh && v.role === "leader" ? "leader" : "", m.fresh && v.role.includes("candidate") ? "candidate" : "", learner ? "learner" : "", out ? "removed" : "", chosen === m.address ? "chosen" : ""];
     set(g.root, "class", classes.filter(Boolean).join(" "));
     set(g.crown, "visibility", s.leader === m ? "visible" : "hidden");
@@ -160,7 +160,7 @@
     }
     const v = m.v || {};
     say(r.td[0], m.label);
-    say(r.td[1], m.down ? "not running" : !m.fresh ? "no answer" : v.learner ? "learner" : v.role);
+    say(r.td[1], m.down ? "not running" : !m.fresh ? "no response" : v.learner ? "learner" : v.role);
     say(r.td[2], count(v.term));
     const peer = s.leader && s.leader !== m ? of(s.leader.v.peers, m.address) : null;
     [v.last, v.commit, v.applied, v.snapshot, peer ? peer.match || 0 : undefined, peer ? peer.next || 0 : undefined].forEach((n, i) => say(r.td[4 + i], count(n)));
@@ -210,7 +210,7 @@
     };
   };
   const round = (n) => n >= 10 || n < .05 ? n.toFixed(0) : n.toFixed(1);
-  const charts = [chart("answered requests", "per second", (h) => h.rate), chart("latency", "ms", (h) => h.latency)];
+  const charts = [chart("requests served", "per second", (h) => h.rate), chart("latency", "ms", (h) => h.latency)];
 
   const gone = new Map(); // address -> last state of each node, including nodes that were removed from the cluster
   const draw = () => {
@@ -229,9 +229,9 @@
     say($("range"), top ? `entries ${count(Math.max(1, top - cells + 1))} to ${count(top)}` : "last entries");
 
     const answer = s.members.filter((m) => m.fresh).length, voters = s.leader ? s.leader.v.voters.length : 0;
-    say($("state"), s.leader ? `${s.leader.label} leads in term ${s.leader.v.term}` : "No leader");
+    say($("state"), s.leader ? `${s.leader.label} is the leader in term ${s.leader.v.term}` : "No leader");
     for (const c of charts) c();
-    say($("pulse"), frozen ? "The page is paused; the cluster is not." : `${answer} of ${s.members.length} nodes answer${voters ? `, ${voters} vote` : ""}. Without a leader: ${(leaderless / 1000).toFixed(1)} s since you opened this page.`);
+    say($("pulse"), frozen ? "Updates are paused; the cluster keeps running." : `${answer} of ${s.members.length} nodes responding${voters ? `, ${voters} voting` : ""}. Time without a leader: ${(leaderless / 1000).toFixed(1)} s since you opened this page.`);
     choices(s);
   };
 
@@ -286,12 +286,12 @@
     $("faults").replaceChildren(...list.map((f) => html("li", f)));
   });
   source.addEventListener("lab", (e) => { const r = JSON.parse(e.data); tell(r.time, r.sentence, "lab"); });
-  source.addEventListener("error", () => say($("pulse"), "The server does not answer; trying again."));
+  source.addEventListener("error", () => say($("pulse"), "The server is not responding; retrying."));
   document.addEventListener("visibilitychange", draw);
 
   const freeze = () => {
     frozen = !frozen;
-    say($("freeze"), frozen ? "continue" : "pause the page");
+    say($("freeze"), frozen ? "resume" : "pause updates");
     draw();
   };
   $("freeze").addEventListener("click", freeze);
@@ -322,7 +322,7 @@
       const facts = ["Raft-Index", "Raft-Term", "Raft-Served-By"].filter((h) => r.headers.get(h)).map((h) => `${h}: ${r.headers.get(h)}`);
       say(out, [`${r.status} ${r.statusText}, ${(performance.now() - start).toFixed(1)} ms`, ...facts, "", body.slice(0, 4000)].join("\n"));
     } catch (error) {
-      say(out, "No answer: " + error.message);
+      say(out, "No response: " + error.message);
     }
   });
   curl();
@@ -336,7 +336,7 @@
         const r = await fetch(config.faults, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ do: what, node: node || "" }) });
         say($("done"), (await r.text()).trim());
       } catch (error) {
-        say($("done"), "No answer: " + error.message);
+        say($("done"), "No response: " + error.message);
       }
     };
     for (const b of document.querySelectorAll("[data-do]")) b.addEventListener("click", () => ask(b.dataset.do, b.dataset.do === "heal" ? "" : b.dataset.node || $("victim").value));
