@@ -115,8 +115,8 @@ func TestTheNodePageShowsTheNewLeaderAfterAKill(t *testing.T) {
 	}
 	writeKeys(t, endpoint(t, c, other), 100)
 	tab.Do(chromedp.Navigate("http://" + endpoint(t, c, other) + "/"))
-	tab.Await("the page names the leader", `document.getElementById("state").textContent.startsWith("`+port(old)+` leads in term ")`)
-	tab.Await("the page says that all five nodes answer", `document.getElementById("pulse").textContent.startsWith("5 of 5 nodes answer, 5 vote")`)
+	tab.Await("the page names the leader", `document.getElementById("state").textContent.startsWith("`+port(old)+` is the leader in term ")`)
+	tab.Await("the page says that all five nodes answer", `document.getElementById("pulse").textContent.startsWith("5 of 5 nodes responding, 5 voting")`)
 
 	tab.Do(chromedp.Click(chromedp.CSS("#try button")))
 	tab.Await("the form shows the reply to the write", `document.getElementById("answer").textContent.startsWith("200 OK")`)
@@ -138,7 +138,7 @@ func TestTheNodePageShowsTheNewLeaderAfterAKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	fresh := leader(t, c, system)
-	tab.Await("the new leader is shown", `document.getElementById("state").textContent.startsWith("`+port(fresh)+` leads in term ")`)
+	tab.Await("the new leader is shown", `document.getElementById("state").textContent.startsWith("`+port(fresh)+` is the leader in term ")`)
 	tab.Await("the dead node is shown as not running", `[...document.querySelectorAll("#members g.down .name")].map(e => e.textContent).join() === "`+port(old)+`"`)
 	tab.Await("no link is shown as cut", `document.querySelectorAll("#links .cut").length === 0`)
 	tab.Await("the page shows the number of requests per second", `parseFloat(document.querySelector("#history strong").textContent) >= 0`)
@@ -146,7 +146,7 @@ func TestTheNodePageShowsTheNewLeaderAfterAKill(t *testing.T) {
 	tab.Picture("live-node-killed")
 	before := time.Since(killed).Seconds()
 	tab.Do(chromedp.EmulateViewport(400, 900), chromedp.Reload())
-	tab.Await("the page shows the cluster again", `document.getElementById("state").textContent.startsWith("`+port(fresh)+` leads in term ")`)
+	tab.Await("the page shows the cluster again", `document.getElementById("state").textContent.startsWith("`+port(fresh)+` is the leader in term ")`)
 	tab.Await("after a reload, the page still shows how long the killed node has not answered", `/for [\d.]+ s/.test(document.querySelector("#members .down").textContent)`)
 	var silent float64
 	fmt.Sscan(tab.Text(`document.querySelector("#members .down").textContent.match(/for ([\d.]+) s/)[1]`), &silent)
@@ -173,10 +173,10 @@ func TestTheLivePageCanInjectAndHealFaults(t *testing.T) {
 	})
 	old := leader(t, c, system)
 	tab.Do(chromedp.Navigate(server.URL + "/live"))
-	tab.Await("the page names the leader", `document.getElementById("state").textContent.startsWith("`+old+` leads in term ")`)
+	tab.Await("the page names the leader", `document.getElementById("state").textContent.startsWith("`+old+` is the leader in term ")`)
 	tab.Do(chromedp.Click(chromedp.CSS(`#lab [data-do=partition][data-node=leader]`)))
 	tab.Await("the page reports the partition as injected", `document.getElementById("done").textContent === "injected partition `+old+`"`)
-	tab.Await("the page names another leader", `/^n\d leads in term \d+$/.test(document.getElementById("state").textContent) && !document.getElementById("state").textContent.startsWith("`+old+` ")`)
+	tab.Await("the page names another leader", `/^n\d is the leader in term \d+$/.test(document.getElementById("state").textContent) && !document.getElementById("state").textContent.startsWith("`+old+` ")`)
 	tab.Await("links to the old leader are cut", `document.querySelectorAll("#links .cut").length >= 8`)
 	tab.Await("the old leader is shown as partitioned, not as dead", `[...document.querySelectorAll("#members g")].some((g) => g.textContent.includes("partitioned") && !g.getAttribute("class").includes("down"))`)
 	tab.Picture("live-lab-partition")
@@ -195,10 +195,10 @@ func TestTheLivePageCanInjectAndHealFaults(t *testing.T) {
 	second := leader(t, c, system)
 	tab.Do(chromedp.Click(chromedp.CSS(`#lab [data-do=kill][data-node=leader]`)))
 	tab.Await("the killed node is shown as not running", `[...document.querySelectorAll("#members g.down .name")].map(e => e.textContent).join() === "`+second+`"`)
-	tab.Await("the page names a new leader", `!document.getElementById("state").textContent.startsWith("`+second+` ") && document.getElementById("state").textContent.includes(" leads in term ")`)
+	tab.Await("the page names a new leader", `!document.getElementById("state").textContent.startsWith("`+second+` ") && document.getElementById("state").textContent.includes(" is the leader in term ")`)
 	tab.Picture("live-lab-killed")
 	tab.Do(chromedp.Click(chromedp.CSS(`#lab [data-do=heal]`)))
-	tab.Await("the page says that all five nodes answer again", `document.getElementById("pulse").textContent.startsWith("5 of 5 nodes answer")`)
+	tab.Await("the page says that all five nodes answer again", `document.getElementById("pulse").textContent.startsWith("5 of 5 nodes responding")`)
 	for _, said := range tab.Errors() {
 		t.Errorf("the page reported an error: %s", said)
 	}

@@ -137,7 +137,7 @@ func (c *scripted) show(t *testing.T, width int64, scheme string) *browser.Tab {
 		server.Close()
 	})
 	tab.Do(chromedp.Navigate(server.URL))
-	tab.Await("the page names the leader n1", `document.getElementById("state").textContent === "n1 leads in term 4"`)
+	tab.Await("the page names the leader n1", `document.getElementById("state").textContent === "n1 is the leader in term 4"`)
 	return tab
 }
 
@@ -249,8 +249,8 @@ func TestAHeldKeyActsOnlyOnce(t *testing.T) {
 		tab.Do(browser.Command(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: key, WindowsVirtualKeyCode: code}))
 	}
 	hold(" ", " ", 32)
-	if got := shown(tab, "freeze"); got != "continue" {
-		t.Errorf("after the user has held the space key, the button shows %q, want \"continue\"", got)
+	if got := shown(tab, "freeze"); got != "resume" {
+		t.Errorf("after the user has held the space key, the button shows %q, want \"resume\"", got)
 	}
 	hold("k", "k", 75)
 	tab.Do(chromedp.Evaluate[chromedp.Void](`document.querySelector("#lab [data-do=pause]").focus()`))

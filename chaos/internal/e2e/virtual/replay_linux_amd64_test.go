@@ -95,7 +95,7 @@ func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 		t.Fatalf("exit code %d:\n%s", code, &said)
 	}
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
-	for _, want := range []string{`"level":"DEBUG"`, "the variable RAFTD_LOG has no effect"} {
+	for _, want := range []string{`"level":"DEBUG"`, "environment variable RAFTD_LOG has no effect"} {
 		if !strings.Contains(string(log), want) {
 			t.Errorf("the log lacks %s (%v):\n%.2000s", want, err, log)
 		}
