@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/internal/testenv"
 )
 
 // exercise describes one exercise of the tour in README.md: a change of the source, and the test that must fail after this change.
@@ -86,6 +88,7 @@ func TestTourHasAnExerciseForEachStep(t *testing.T) {
 //
 //	RAFT_EXERCISES=all go test ./raft -run TestExercisesAreNoticed -v
 func TestExercisesAreNoticed(t *testing.T) {
+	testenv.Long(t)
 	for i, e := range exercises {
 		if os.Getenv("RAFT_EXERCISES") != "all" && i != 8 && i != 13 {
 			continue

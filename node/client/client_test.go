@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -22,24 +23,33 @@ import (
 	"raftlab/node/client"
 )
 
-var program string
+// programDir holds the raftd binary, and the data of exampleNode.
+var programDir string
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
-
-func buildAndRun(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "raftlab-client")
-	if err == nil {
-		defer func() { _ = os.RemoveAll(dir) }()
-		program = filepath.Join(dir, "raftd")
-		err = testenv.Build(program, "raftlab/node/cmd/raftd").Run()
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if skip := flag.Lookup("test.skip").Value; testing.Short() { // the examples need raftd, and cannot call testenv.Long
+		_ = skip.Set(strings.TrimSuffix("^Example|"+skip.String(), "|"))
 	}
+
+	var err error
+	programDir, err = os.MkdirTemp("", "raftlab-client")
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+		panic(err)
 	}
+	defer func() { _ = os.RemoveAll(programDir) }()
 	defer func() { stopExampleNode() }()
-	return m.Run()
+	m.Run()
 }
+
+// program builds raftd on its first call, and returns the path of the binary. Only long tests may call it.
+var program = sync.OnceValue(func() string {
+	path := filepath.Join(programDir, "raftd")
+	if out, err := testenv.Build(path, "raftlab/node/cmd/raftd").CombinedOutput(); err != nil {
+		panic(fmt.Sprintf("go build: %v\n%s", err, out))
+	}
+	return path
+})
 
 var stopExampleNode = func() {}
 
@@ -49,7 +59,7 @@ var exampleNode = sync.OnceValue(func() string {
 	if err != nil {
 		panic(err)
 	}
-	p := exec.Command(program, "--listen", address, "--data", program+"-data")
+	p := exec.Command(program(), "--listen", address, "--data", filepath.Join(programDir, "data"))
 	if err := p.Start(); err != nil {
 		panic(err)
 	}
@@ -60,6 +70,13 @@ var exampleNode = sync.OnceValue(func() string {
 	}
 	return address // the client repeats its requests until the node listens
 })
+
+// sharedNode is exampleNode for a test, which it makes a long one.
+func sharedNode(t *testing.T) string {
+	t.Helper()
+	testenv.Long(t)
+	return exampleNode()
+}
 
 // exampleClient is client.New for that node, and a context that ends after a minute.
 func exampleClient() (*client.Client, context.Context, context.CancelFunc) {
@@ -81,6 +98,9 @@ type cluster struct {
 // prepare returns a cluster with addresses, but without running nodes.
 func prepare(t *testing.T) *cluster {
 	t.Helper()
+	testenv.Long(t)
+	program() // before the test sets a deadline
+
 	c := &cluster{dir: t.TempDir()}
 	for range c.processes {
 		c.addresses = append(c.addresses, freeAddress(t))
@@ -106,7 +126,7 @@ func (c *cluster) run(t *testing.T, i int) {
 	if i > 0 {
 		args = append(args, "--join", c.addresses[0])
 	}
-	p := exec.Command(program, args...)
+	p := exec.Command(program(), args...)
 	var log bytes.Buffer
 	p.Stderr = &log
 	if err := p.Start(); err != nil {

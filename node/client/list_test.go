@@ -74,7 +74,7 @@ func TestAJobRewritesOrDeletesEachKeyOfALargeTree(t *testing.T) {
 }
 
 func TestAListingShowsItsFirstStateWhileTheKeysAheadChange(t *testing.T) {
-	c := connect(t, exampleNode())
+	c := connect(t, sharedNode(t))
 	plant(t, c, "ahead/", 5, "old")
 
 	var got string
@@ -91,7 +91,7 @@ func TestAListingShowsItsFirstStateWhileTheKeysAheadChange(t *testing.T) {
 }
 
 func TestAListingAfterAKeyDoesNotDependOnAnAbandonedOne(t *testing.T) {
-	c := connect(t, exampleNode())
+	c := connect(t, sharedNode(t))
 	plant(t, c, "events/", 3, "e")
 	var last string
 	for e := range c.ListWith(within(t), client.ListOptions{Prefix: "events/", PageSize: 1}) {
@@ -139,7 +139,7 @@ func TestAListingGoesOnAtAnotherNodeOnlyIfTheKeysAheadAreUnchanged(t *testing.T)
 }
 
 func TestAListingFindsItsNodeBehindALoadBalancer(t *testing.T) {
-	plant(t, connect(t, exampleNode()), "balanced/", 3, "v")
+	plant(t, connect(t, sharedNode(t)), "balanced/", 3, "v")
 	var requests atomic.Int64
 	c := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if requests.Add(1)%3 == 1 {

@@ -137,7 +137,7 @@ func TestCloseEndsTheWaitForALock(t *testing.T) {
 // Half of the waiters get whole lists, as from a node of an earlier release.
 func TestWaitersTakeTurnsWithoutReadingTheQueueOrOtherValues(t *testing.T) {
 	const waiters = 30
-	plain, ctx := connect(t, exampleNode()), within(t)
+	plain, ctx := connect(t, sharedNode(t)), within(t)
 	for key, ttl := range map[string]time.Duration{"long/data": 0, "long/cache": time.Hour} {
 		if _, err := plain.Put(ctx, key, client.Value{Data: make([]byte, 2000), TTL: ttl}); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 
 // through returns a client whose requests pass `handle` on their way to the example node.
 func through(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, node http.Handler)) *client.Client {
-	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: exampleNode()})
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: sharedNode(t)})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, node) }))
 	t.Cleanup(proxy.Close)
 	c, err := client.New(client.Config{Nodes: []string{proxy.Listener.Addr().String()}, Attempt: time.Minute}) // a slow machine causes no retry
@@ -33,8 +33,8 @@ func through(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, n
 
 // The waiters behind this one can have all watches of the nodes, and they never give one up before it has had its turn.
 func TestAWaiterGetsTheLockAlthoughNoNodeHasRoomForItsWatch(t *testing.T) {
-	ctx := within(t)
-	holder, err := connect(t, exampleNode()).Lock(ctx, "crowd", time.Minute)
+	direct, ctx := connect(t, sharedNode(t)), within(t)
+	holder, err := direct.Lock(ctx, "crowd", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestAReleaseWithoutAReplyDoesNotClaimThatNothingWasDone(t *testing.T) {
 
 func queueOf(t *testing.T, name string) []client.Entry {
 	t.Helper()
-	keys, err := collect(connect(t, exampleNode()).List(within(t), name+"/"))
+	keys, err := collect(connect(t, sharedNode(t)).List(within(t), name+"/"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestACallerThatGivesUpLeavesNoKeyWhateverTheOrderOfItsRequests(t *testing.T
 }
 
 func TestReleaseWorksWithAContextThatHasEnded(t *testing.T) {
-	c := connect(t, exampleNode())
+	c := connect(t, sharedNode(t))
 	lease, err := c.Lock(within(t), "ended", time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestReleaseWorksWithAContextThatHasEnded(t *testing.T) {
 
 func awaitEmpty(t *testing.T, name string) {
 	t.Helper()
-	for event, err := range connect(t, exampleNode()).Watch(within(t), name+"/") {
+	for event, err := range connect(t, sharedNode(t)).Watch(within(t), name+"/") {
 		if err != nil {
 			t.Fatalf("a key of the lock stays: %v", err)
 		}
@@ -161,7 +161,7 @@ func TestAKeyThatCouldNotBeDeletedGoesWhenTheClusterIsBack(t *testing.T) {
 }
 
 func TestTryLockRefusesATakenLockAndLeavesNoKey(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	holder, err := c.TryLock(ctx, "try", time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestTryLockRefusesATakenLockAndLeavesNoKey(t *testing.T) {
 }
 
 func TestAKeyThatNoContenderHasWrittenDoesNotBlockTheLock(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	for i, v := range []client.Value{
 		{Data: []byte(`{"name":"Ada"}`)}, {Data: []byte(`{"token":1}`)}, {Data: []byte(`null`), TTL: time.Hour},
 		{Data: []byte(`{"name":"Ada"}`), TTL: time.Hour}, {Data: []byte(`{"token":987654321}`), TTL: time.Hour},
@@ -203,7 +203,7 @@ func TestAKeyThatNoContenderHasWrittenDoesNotBlockTheLock(t *testing.T) {
 }
 
 func TestAContenderOfAnotherProgramCountsWhateverItsValueIs(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	curl := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		r.Header.Set("Raft-Lock", "true")
 		node.ServeHTTP(w, r)
@@ -218,7 +218,7 @@ func TestAContenderOfAnotherProgramCountsWhateverItsValueIs(t *testing.T) {
 
 func TestAHolderLearnsBeforeItsNextRenewalThatItWasRemoved(t *testing.T) {
 	t.Parallel()
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	for name, remove := range map[string]func(key string) client.Op{
 		"deleted":     func(key string) client.Op { return client.OpDelete(key) },
 		"overwritten": func(key string) client.Op { return client.OpPut(key, client.Value{Data: []byte("free")}) },

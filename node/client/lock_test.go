@@ -30,7 +30,7 @@ func awaitChanges(t *testing.T, c *client.Client, prefix string, n int, counts f
 }
 
 func TestWaitersGetTheLockInOrderAlsoIfOneGivesUp(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	holder, err := c.Lock(ctx, "order", time.Minute)
 	if err != nil {
 		t.Fatal(err)
@@ -72,14 +72,14 @@ func (c watchingConn) Write(b []byte) (int, error) {
 }
 
 func TestAWaiterThatGivesUpNamesTheHolder(t *testing.T) {
-	holder, err := connect(t, exampleNode()).Lock(within(t), "held", time.Minute)
+	holder, err := connect(t, sharedNode(t)).Lock(within(t), "held", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer holder.Release(within(t))
 	ctx, giveUp := context.WithCancel(within(t))
 	defer giveUp()
-	waiter, err := client.New(client.Config{Nodes: []string{exampleNode()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	waiter, err := client.New(client.Config{Nodes: []string{sharedNode(t)}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		return watchingConn{conn, giveUp}, err
 	}})
@@ -137,8 +137,8 @@ func renewedLock(t *testing.T, c *client.Client, name string) (*client.Lease, cl
 
 func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testing.T) {
 	var cut atomic.Bool
-	other := connect(t, exampleNode())
-	c, _ := client.New(client.Config{Nodes: []string{exampleNode()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	other := connect(t, sharedNode(t))
+	c, _ := client.New(client.Config{Nodes: []string{sharedNode(t)}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 		return cutConn{conn, &cut}, err
 	}})
@@ -160,7 +160,7 @@ func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testi
 }
 
 func TestAWaiterWhoseKeyIsGoneQueuesAgain(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	holder, err := c.Lock(ctx, "gone", time.Minute)
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestAWaiterWhoseKeyIsGoneQueuesAgain(t *testing.T) {
 }
 
 func TestAHolderWhoseKeyWasWrittenBackIsFencedOff(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	former, err := c.Lock(ctx, "rewritten", time.Minute)
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +243,7 @@ func TestWatchContinuesAtItsCursorAndYieldsNoHalfState(t *testing.T) {
 }
 
 func TestABadAddOrLockFailsAtOnce(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	if _, err := c.Put(ctx, "bad/text", client.Value{Data: []byte("five")}); err != nil {
 		t.Fatal(err)
 	}

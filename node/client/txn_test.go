@@ -47,7 +47,7 @@ func TestATransactionReturnsWhatItReadAndWrote(t *testing.T) {
 }
 
 func TestAValueThatIsWrittenBackKeepsItsTTLWhicheverCallHasReadIt(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	inTxn := func(ops ...client.Op) (client.Value, error) {
 		result, err := c.Txn(ctx, client.Txn{Then: ops})
 		if err != nil {
@@ -88,7 +88,7 @@ func TestAValueThatIsWrittenBackKeepsItsTTLWhicheverCallHasReadIt(t *testing.T) 
 }
 
 func TestDeleteReportsWhetherTheKeyExisted(t *testing.T) {
-	c := connect(t, exampleNode())
+	c := connect(t, sharedNode(t))
 	transact(t, c, client.OpPut("deleted-twice", client.Value{}))
 	for _, want := range []bool{true, false} {
 		deleted, err := c.Delete(within(t), "deleted-twice")

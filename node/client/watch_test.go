@@ -87,7 +87,7 @@ func TestAReplyWithoutAVersionIsAnError(t *testing.T) {
 }
 
 func TestOnlyAWatchThatAsksForRenewalsGetsThem(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	for _, asks := range []bool{false, true} {
 		key := fmt.Sprint("renewed/", asks)
 		version, _ := c.Put(ctx, key, client.Value{TTL: time.Hour})
@@ -113,7 +113,7 @@ func TestOnlyAWatchThatAsksForRenewalsGetsThem(t *testing.T) {
 }
 
 func TestAWriteCanKeepTheTimeThatItsKeyHasLeft(t *testing.T) {
-	c, ctx := connect(t, exampleNode()), within(t)
+	c, ctx := connect(t, sharedNode(t)), within(t)
 	_, _, first := c.AddInWindow(ctx, "kept", 1, time.Hour)
 	_, _, second := c.AddInWindow(ctx, "kept", 1, 9*time.Hour)
 	_, put := c.Put(ctx, "kept", client.Value{KeepTTL: true})

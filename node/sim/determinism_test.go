@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // sourcePackage is a package in the output of go list.
@@ -84,6 +86,7 @@ var harmless = map[string]string{
 // TestSimulatedCodeIsDeterministic checks the source of every package that the simulator runs. This code must not use a clock,
 // goroutines, channels or its own random numbers, and must not depend on the order of a map.
 func TestSimulatedCodeIsDeterministic(t *testing.T) {
+	testenv.Long(t)
 	all := packagesOfSimulator(t)
 	exports := map[string]string{}
 	for _, p := range all {

@@ -17,7 +17,7 @@ func TestABackupGoesThroughPipesAndGzip(t *testing.T) {
 	m.put("k", "v")
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	save := exec.Command(program, "backup", "--from", m.address, "--out", "-")
+	save := exec.Command(program(t), "backup", "--from", m.address, "--out", "-")
 	save.Stdout = packer
 	if err := save.Run(); err != nil || packer.Close() != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestABackupGoesThroughPipesAndGzip(t *testing.T) {
 		{[]byte("BZh91AY&SY"), "bzip2 -dc FILE | raftd restore --in -"},
 		{nil, "stdin is empty"},
 	} {
-		load := exec.Command(program, "restore", "--in", "-", "--data", filepath.Join(t.TempDir(), "new"), "--advertise", "n1:8000")
+		load := exec.Command(program(t), "restore", "--in", "-", "--data", filepath.Join(t.TempDir(), "new"), "--advertise", "n1:8000")
 		load.Stdin = bytes.NewReader(c.input)
 		if out, err := load.CombinedOutput(); !strings.Contains(string(out), c.says) {
 			t.Errorf("raftd restore ended with %v and printed %s, want %q", err, out, c.says)
@@ -56,7 +56,7 @@ func TestABackupReplacesNoLinkAndNoPipe(t *testing.T) {
 	if out, err := command(t, "backup", "--from", m.address, "--out", pipe, "--overwrite", "--timeout", "300ms"); err == nil {
 		t.Errorf("a backup into a pipe without a reader succeeded: %s", out)
 	}
-	save := exec.CommandContext(t.Context(), program, "backup", "--from", m.address, "--out", pipe)
+	save := exec.CommandContext(t.Context(), program(t), "backup", "--from", m.address, "--out", pipe)
 	if err := save.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestVerifyAcceptsOnlyAWholeBackupAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	m := start(t, "", t.TempDir())
 	m.put("k", "one\ntwo")
-	whole, err := exec.Command(program, "backup", "--from", m.address, "--out", "-").CombinedOutput() // as with 2>&1
+	whole, err := exec.Command(program(t), "backup", "--from", m.address, "--out", "-").CombinedOutput() // as with 2>&1
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestVerifyAcceptsOnlyAWholeBackupAndWritesNothing(t *testing.T) {
 		"line ends": {bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n")), exitFailure, "cannot be restored"},
 		"refusal":   {[]byte("raftd: backup: a terminal"), exitFailure, "add -T"},
 	} {
-		verify := exec.Command(program, "restore", "--verify", "--in", "-", "--data", "new")
+		verify := exec.Command(program(t), "restore", "--verify", "--in", "-", "--data", "new")
 		verify.Dir = t.TempDir()
 		verify.Stdin = bytes.NewReader(c.input)
 		out, err := verify.CombinedOutput()

@@ -145,8 +145,8 @@ func TestABackupOfAClusterWithTLSNeedsItsCAAndToken(t *testing.T) {
 	mustRun(t, append([]string{"backup", "--from", url, "--out", "x"}, secure...)...) // raftd backup accepts the same TLS flags as a node
 	for says, args := range map[string][]string{
 		"pass the cluster's CA with --tls-ca": {"--from", url},
-		"use https://":     {"--from", strings.Replace(url, "https", "http", 1)},
-		"set --token-file": {"--from", url, "--tls-ca", ca.File("ca")},
+		"use https://":                        {"--from", strings.Replace(url, "https", "http", 1)},
+		"set --token-file":                    {"--from", url, "--tls-ca", ca.File("ca")},
 	} {
 		if out, err := command(t, append([]string{"backup", "--out", "x"}, args...)...); err == nil || !strings.Contains(out, says) {
 			t.Errorf("raftd backup exited with %v and printed %s, want an error that contains %q", err, out, says)

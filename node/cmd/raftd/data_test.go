@@ -20,7 +20,7 @@ func asClient(t *testing.T, nodes []*member, args ...string) *exec.Cmd {
 	for _, n := range nodes {
 		addresses = append(addresses, n.address)
 	}
-	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd := exec.CommandContext(t.Context(), program(t), args...)
 	cmd.Env = append(os.Environ(), "RAFTD_NODES="+strings.Join(addresses, ","))
 	return cmd
 }
@@ -63,7 +63,7 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "lock job -- cat", stdin: "text", stdout: "text"},
 		{line: "lock job -- false", code: 1},
 		{line: "lock job -- printenv RAFTD_LOCK_TOKEN", stdout: `[1-9]\d*\n`},
-		{line: "lock job -- " + program + " lock job --no-wait -- true", code: exitLocked, stderr: "is held"},
+		{line: "lock job -- " + program(t) + " lock job --no-wait -- true", code: exitLocked, stderr: "is held"},
 		{line: "list job/"},
 		{line: "put a/0/x v"},
 		{line: "put b v"},
@@ -87,8 +87,8 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "delete ab --json", stdout: `\{"deleted":true,"key":"ab"\}\n`},
 		{line: "put abc v"},
 		{line: "delete ab --json", stdout: `\{"deleted":false,"key":"ab"\}\n`},
-		{line: "lock abc -- " + program + " delete --prefix abc", stdout: `1\n`, stderr: "lock keys were kept"},
-		{line: "lock abc -- " + program + " delete --prefix abc --json", stdout: `\{"deleted":0,"kept":1,"prefix":"abc"\}\n`, stderr: "lock keys were kept"},
+		{line: "lock abc -- " + program(t) + " delete --prefix abc", stdout: `1\n`, stderr: "lock keys were kept"},
+		{line: "lock abc -- " + program(t) + " delete --prefix abc --json", stdout: `\{"deleted":0,"kept":1,"prefix":"abc"\}\n`, stderr: "lock keys were kept"},
 		{line: "delete --prefix a/", stdout: `3\n`},
 		{line: "delete --all --json", stdout: `\{"deleted":1,"prefix":""\}\n`},
 	} {

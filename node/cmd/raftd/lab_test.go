@@ -40,14 +40,19 @@ func TestReleaseBuildsRefuseTheFlagLab(t *testing.T) {
 
 func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
 	testenv.Long(t)
-	release := program
-	defer func() { program = release }()
-	program = filepath.Join(t.TempDir(), "raftd-lab")
-	if out, err := testenv.Build(program, ".", "-tags", "lab").CombinedOutput(); err != nil {
+	binary := filepath.Join(t.TempDir(), "raftd-lab")
+	if out, err := testenv.Build(binary, ".", "-tags", "lab").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	start(t, "", t.TempDir()).ask(404, "GET", "/__pyraft/lab/clock", "")
-	lab := start(t, "", t.TempDir(), "--lab")
+
+	plain, lab := prepare(t, "", t.TempDir()), prepare(t, "", t.TempDir(), "--lab")
+	for _, m := range []*member{plain, lab} {
+		m.cmd.Path, m.cmd.Stderr = binary, &m.stderr
+		m.run()
+		m.awaitReady()
+	}
+
+	plain.ask(404, "GET", "/__pyraft/lab/clock", "")
 	lab.put("k", "v")
 	if writes := lab.ask(200, "GET", "/__pyraft/lab/writes", ""); !strings.Contains(writes, `"key":"k"`) {
 		t.Errorf("GET /__pyraft/lab/writes replied %s, want a record of the write to key k", writes)

@@ -25,7 +25,7 @@ var escapes = map[string]string{
 // withStep runs a script of bash under a lock, and returns when its step runs. In the script, $0 is raftd.
 func withStep(t *testing.T, nodes []*member, ttl, script string) (cmd *exec.Cmd, id int, next func() string) {
 	t.Helper()
-	cmd = asClient(t, nodes, "lock", t.Name(), "--ttl", ttl, "--grace", "1h", "--", "bash", "-c", script, program)
+	cmd = asClient(t, nodes, "lock", t.Name(), "--ttl", ttl, "--grace", "1h", "--", "bash", "-c", script, program(t))
 	next = output(t, cmd)
 	return cmd, number(t, next()), next
 }
@@ -137,7 +137,7 @@ func TestLockStillFollowsTheJobAfterItsGuardWasKilled(t *testing.T) {
 
 func TestAChildThatLockHasInheritedIsNoPartOfTheJob(t *testing.T) {
 	t.Parallel()
-	shell := exec.CommandContext(t.Context(), "bash", "-c", `exec "$0" lock job --grace 1h -- echo done > >(cat; echo flushed)`, program)
+	shell := exec.CommandContext(t.Context(), "bash", "-c", `exec "$0" lock job --grace 1h -- echo done > >(cat; echo flushed)`, program(t))
 	shell.Env = asClient(t, cluster(t, 1)).Env
 	next := output(t, shell)
 	if lines := next() + " " + next(); lines != "done flushed" {

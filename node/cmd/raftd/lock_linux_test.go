@@ -29,7 +29,7 @@ func atTerminal(t *testing.T, nodes []*member, script string) (shell *exec.Cmd, 
 		t.Fatal(err)
 	}
 	defer device.Close()
-	shell = exec.CommandContext(t.Context(), "sh", "-c", script, program)
+	shell = exec.CommandContext(t.Context(), "sh", "-c", script, program(t))
 	shell.Env, shell.Stdin, shell.SysProcAttr = asClient(t, nodes).Env, device, &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	return shell, keyboard, output(t, shell)
 }

@@ -53,7 +53,7 @@ const afterCommand = `while kill -0 $$ 2>/dev/null; do sleep 0.01; done`
 func TestAProcessThatOutlivesTheCommandFinishesUnderTheLock(t *testing.T) {
 	t.Parallel()
 	script := `(` + afterCommand + `; "$0" lock --no-wait job -- true 2>/dev/null; echo $?) &`
-	cmd := asClient(t, cluster(t, 1), "lock", "job", "--grace", "1h", "--", "sh", "-c", script, program)
+	cmd := asClient(t, cluster(t, 1), "lock", "job", "--grace", "1h", "--", "sh", "-c", script, program(t))
 	next := output(t, cmd)
 	if line, end := next(), ending(cmd); line != strconv.Itoa(exitLocked) || end != "exit status 0" {
 		t.Errorf("got the line %q and %s; want the code of a taken lock, and the status 0", line, end)
@@ -73,7 +73,7 @@ func TestLockSaysWhichSignalsItSendsAfterTheGrace(t *testing.T) {
 func TestAJobThatIsCutOffAfterItsCommandDoesNotEndInSuccess(t *testing.T) {
 	t.Parallel()
 	script := `(` + afterCommand + `; "$0" delete "$("$0" list job/)"; exec sleep 600) &`
-	cmd := asClient(t, cluster(t, 1), "lock", "job", "--ttl", "1h", "--grace", "1h", "--", "sh", "-c", script, program)
+	cmd := asClient(t, cluster(t, 1), "lock", "job", "--ttl", "1h", "--grace", "1h", "--", "sh", "-c", script, program(t))
 	output(t, cmd)
 	if end := ending(cmd); end != fmt.Sprint("exit status ", exitLost) {
 		t.Errorf("got %s, want the code %d", end, exitLost)
@@ -106,7 +106,7 @@ func TestAScriptWithoutAFirstLineGetsItsArgumentsAndDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	shell := exec.CommandContext(t.Context(), "sh", "-c", `PATH=. "$0" lock job -- job "$@" 3>&1`, program, "a b", "", "\xff")
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `PATH=. "$0" lock job -- job "$@" 3>&1`, program(t), "a b", "", "\xff")
 	shell.Dir = dir
 	shell.Env = asClient(t, cluster(t, 1)).Env
 	if said, err := shell.CombinedOutput(); string(said) != "[a b][][\xff]" {
@@ -214,7 +214,7 @@ func TestThreeLoopsNeverOverlapThroughKillsAndPausesOfNodes(t *testing.T) {
 		template := asClient(t, nodes, "lock", "job", "--ttl", "3s", "--", "sh", "-c", script, file)
 		loops.Go(func() {
 			for looping.Err() == nil {
-				cmd := exec.CommandContext(looping, program, template.Args[1:]...)
+				cmd := exec.CommandContext(looping, template.Path, template.Args[1:]...)
 				cmd.Env = template.Env
 				_ = cmd.Run() // a lease may be lost
 			}

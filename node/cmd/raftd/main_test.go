@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -21,28 +22,43 @@ import (
 	"raftlab/internal/testenv"
 )
 
-// program is the path of the raftd binary that the tests run.
-var program string
+// compile builds raftd on its first call, and returns the path of the binary.
+var compile func() (string, error)
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
+// program returns the path of the raftd binary. It makes the test a long one.
+func program(t *testing.T) string {
+	t.Helper()
+	testenv.Long(t)
+	path, err := compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
 
-func buildAndRun(m *testing.M) int {
+func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "raftd")
 	if err == nil {
 		err = os.Chmod(dir, 0o755) // one test runs the program as another user
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+		panic(err)
 	}
 	defer os.RemoveAll(dir)
+
+	path := filepath.Join(dir, "raftd")
+	build := testenv.Build(path, ".")
+	build.Env = os.Environ() // tests change the environment and the working directory
+	build.Dir, _ = os.Getwd()
+	compile = sync.OnceValues(func() (string, error) {
+		if out, err := build.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("go build: %w\n%s", err, out)
+		}
+		return path, nil
+	})
+
 	lastPort.Store(12000 + rand.Int32N(15000))
-	program = filepath.Join(dir, "raftd")
-	if out, err := testenv.Build(program, ".").CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "go build: %v\n%s", err, out)
-		return 1
-	}
-	return m.Run()
+	m.Run()
 }
 
 // If raftd cannot start, it must print one line on stderr, return the correct exit code and create no files.
@@ -120,7 +136,7 @@ func TestBadInputGetsOneClearError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, program, c.args...)
+			cmd := exec.CommandContext(ctx, program(t), c.args...)
 			cmd.Dir = t.TempDir()
 			if name == "data not writable" && os.Getuid() == 0 {
 				cmd.Dir = "/" // user 65534 cannot enter the temporary directory of the test

@@ -47,7 +47,7 @@ func runPage(t *testing.T, page []byte, more string) string {
 	defer cancel()
 	shell := exec.CommandContext(ctx, "sh", "-euxc", commands)
 	shell.Dir = t.TempDir()
-	shell.Env = append(os.Environ(), "PATH="+filepath.Dir(program)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	shell.Env = append(os.Environ(), "PATH="+filepath.Dir(program(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the script starts nodes in the background, and the test must also kill these nodes
 	log, err := os.Create(filepath.Join(shell.Dir, "log"))
 	if err != nil {

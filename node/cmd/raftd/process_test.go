@@ -80,7 +80,7 @@ func prepare(t *testing.T, address, data string, args ...string) *member {
 	if address == "" {
 		address = freeAddress(t)
 	}
-	return &member{t: t, address: address, data: data, cmd: exec.Command(program, append([]string{"--listen", address, "--data", data}, args...)...)}
+	return &member{t: t, address: address, data: data, cmd: exec.Command(program(t), append([]string{"--listen", address, "--data", data}, args...)...)}
 }
 
 func (m *member) run() {
@@ -207,7 +207,7 @@ func (m *member) expect(key, value string) {
 // command runs raftd until the process exits, and returns its output.
 func command(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd := exec.CommandContext(t.Context(), program(t), args...)
 	cmd.Dir = t.TempDir()
 	out, err := cmd.CombinedOutput()
 	return string(out), err
