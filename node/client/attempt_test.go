@@ -59,8 +59,8 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 		{"504 401", client.Unknown, "got 401; the write may have taken effect", 2},
 		{"412", client.Failed, "got 412", 1},
 		{"504 412", client.Failed, "got 412", 2}, // the state machine gives both attempts the same answer
-		{"503", client.Failed, "last reply: got 503; nothing was done", 0},
-		{"504", client.Unknown, "last reply: got 504; the write may have taken effect", 0},
+		{"503", client.Failed, "last response: got 503; nothing was done", 0},
+		{"504", client.Unknown, "last response: got 504; the write may have taken effect", 0},
 		{"500 503", client.Unknown, "the write may have taken effect", 0},
 		{"lost", client.Unknown, "no response", 0},
 		{"503 lost", client.Unknown, "the write may have taken effect", 0},

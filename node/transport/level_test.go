@@ -33,8 +33,8 @@ func TestPeerWithATooLowFormatLevelIsDisconnected(t *testing.T) {
 	if len(two.got) > 0 {
 		t.Error("the transport sent a message to a node with a format level that is too low, want no message")
 	}
-	eventually(t, "n1 logs the reason", func() bool { return one.log.count("install a newer raftd there") > 0 })
-	eventually(t, "n2 logs the reason", func() bool { return two.log.count("install a newer raftd there") > 0 })
+	eventually(t, "n1 logs the reason", func() bool { return one.log.count("upgrade raftd there") > 0 })
+	eventually(t, "n2 logs the reason", func() bool { return two.log.count("upgrade raftd there") > 0 })
 }
 
 func TestAPeerGetsASnapshotAfterAnUpgrade(t *testing.T) {

@@ -283,7 +283,7 @@ func TestANodeConnectsToNoMemberBeforeItCanAnnounceItsStart(t *testing.T) {
 	a := newNode(t, 1, nil)
 	w.Node, a.node = a.node, w
 	a.SetMembers([]raft.Member{b.member()})
-	eventually(t, "n1 logs why it does not connect", func() bool { return a.log.count("write the id of its start") > 0 })
+	eventually(t, "n1 logs why it does not connect", func() bool { return a.log.count("save its start ID") > 0 })
 	if p := a.peer(2); p.Connects > 0 {
 		t.Errorf("n1 connected %d times before it could announce its start", p.Connects)
 	}

@@ -54,10 +54,10 @@ func TestTheErrorAboutEqualTokensNamesTheirTwoSources(t *testing.T) {
 	}
 	t.Setenv(tokenVariable, "same")
 	for want, args := range map[string][]string{
-		"the variable RAFTD_TOKEN and --app-token-file": {"--app-token-file", file},
-		"--token and --app-token-file":                  {"--token=same", "--app-token-file", file},
-		"--token-file and --read-token-file":            {"--token-file", file, "--read-token-file", file},
-		"--app-token-file and --read-token-file":        {"--token=all", "--app-token-file", file, "--read-token-file", file},
+		"environment variable RAFTD_TOKEN and --app-token-file": {"--app-token-file", file},
+		"--token and --app-token-file":                          {"--token=same", "--app-token-file", file},
+		"--token-file and --read-token-file":                    {"--token-file", file, "--read-token-file", file},
+		"--app-token-file and --read-token-file":                {"--token=all", "--app-token-file", file, "--read-token-file", file},
 	} {
 		if _, err := parseOptions(args, io.Discard); err == nil || !strings.HasPrefix(err.Error(), want+" have the same token") {
 			t.Errorf("%v gives the error %v, want one about %s", args, err, want)

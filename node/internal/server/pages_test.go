@@ -47,7 +47,7 @@ func TestTheHomePageIsHTMLJSONOrText(t *testing.T) {
 		do(t, m, "PUT", fmt.Sprintf("/k%03d", i), "v").want(t, 200)
 	}
 	text = do(t, m, "GET", "/", "").want(t, 200)
-	if !strings.Contains(text.body, "the first 100 only") || strings.Contains(text.body, "k100") {
+	if !strings.Contains(text.body, "showing the first 100;") || strings.Contains(text.body, "k100") {
 		t.Errorf("with more than 100 keys, the text page must show only the first 100:\n%s", text.body)
 	}
 	decode(t, do(t, m, "GET", "/", "", "Accept", "application/json"), &reply)
@@ -103,7 +103,7 @@ func TestTheStatusHasTheFieldsThatRaftlabReads(t *testing.T) {
 func TestReadinessNamesTheFailedCheck(t *testing.T) {
 	change := func(node.Status) node.Status { return node.Status{} }
 	m, fake := startFake(t, nil)
-	if r := do(t, m, "GET", "/readyz?verbose", "").want(t, 200); r.body != fmt.Sprintf("[+]leader ok: %s\n[+]applied ok: %d of %[2]d committed\n[+]member ok: voter\n[+]state ok: no difference from other nodes was found\n[+]disk ok: writable\n[+]data ok: no node has reported that this data is outdated\n[+]requests ok: the leader answers this node, and commits\n[+]credentials ok: no token or CA was dropped, and no certificate has expired\n[+]running ok: this check fails only during a shutdown\nready\n", m.address, m.store.Applied()) {
+	if r := do(t, m, "GET", "/readyz?verbose", "").want(t, 200); r.body != fmt.Sprintf("[+]leader ok: %s\n[+]applied ok: %d of %[2]d committed\n[+]member ok: voter\n[+]state ok: no divergence from other nodes found\n[+]disk ok: writable\n[+]data ok: not reported as outdated by any node\n[+]requests ok: the leader is reachable and committing\n[+]credentials ok: no token or CA was dropped, and no certificate has expired\n[+]running ok: fails only during shutdown\nready\n", m.address, m.store.Applied()) {
 		t.Errorf("/readyz?verbose does not describe every check of a ready node:\n%s", r.body)
 	}
 	do(t, m, "GET", "/readyz/leader", "").want(t, 200)

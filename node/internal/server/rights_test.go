@@ -161,7 +161,7 @@ func TestTheLogNamesATokenAndNeverShowsIt(t *testing.T) {
 	for _, token := range []string{"secret-1", "secret-2", "secret-3"} {
 		callHandler(m.server, "PUT", "/k", "v", "Authorization", "Bearer "+token)
 	}
-	for text, want := range map[string]int{`right" token=shop `: 1, `right" token=billing `: 1, "token=shop\n": 1, "secret": 0} {
+	for text, want := range map[string]int{`permission" token=shop `: 1, `permission" token=billing `: 1, "token=shop\n": 1, "secret": 0} {
 		if log.count(text) != want {
 			t.Errorf("the log has %q %d times, want %d:\n%s", text, log.count(text), want, log.String())
 		}
