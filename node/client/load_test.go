@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/client"
 )
 
@@ -108,6 +109,7 @@ func (n *shardsNode) holdAll(t *testing.T, ttl time.Duration, shards int, others
 }
 
 func TestThousandsOfLocksAreKeptOverASlowLinkWithFewRequests(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const locks = 10_000
 		var n shardsNode
@@ -131,6 +133,7 @@ func TestALostLockEndsNoOtherOneOfItsBatch(t *testing.T) {
 }
 
 func TestThousandsOfWatchesTakeTurnsAtASlowNodeAndShareTheirProbes(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const watches = 5000
 		var probes, connects gauge

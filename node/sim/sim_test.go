@@ -64,7 +64,13 @@ func TestSwarmPassesAllChecksAndReachesEveryMark(t *testing.T) {
 // TestEqualSeedsGiveEqualRuns checks that two runs of a seed are equal, even if only the second run records a trace.
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 	seen := map[uint64]uint64{}
-	for seed := range uint64(12) {
+
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 4
+	}
+
+	for seed := range seeds {
 		a, err := Run(seed, Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -114,6 +120,7 @@ func TestTraceHashesAreTheSameOnEveryMachine(t *testing.T) {
 }
 
 func TestRoutinePlansOftenTransferLeadershipWhileKeysExpire(t *testing.T) {
+	testenv.Long(t)
 	const seeds = 20
 	reached := 0
 	for seed := range uint64(seeds) {
@@ -284,6 +291,7 @@ func planWithOldCopy(t *testing.T, seed uint64) Plan {
 }
 
 func TestClusterStaysSafeWhenANodeRestartsOnAnOlderDiskCopy(t *testing.T) {
+	testenv.Long(t)
 	marks := map[string]bool{}
 	for seed := range uint64(30) {
 		p := planWithOldCopy(t, seed)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 	"raftlab/node/internal/driver"
 	"raftlab/node/internal/kv"
@@ -57,6 +58,7 @@ func TestTransactionsShowNoAnomalyAcrossRestarts(t *testing.T) {
 }
 
 func TestPlantedBugsInTransactionsAreFoundAndNamed(t *testing.T) {
+	testenv.Long(t)
 	for _, c := range []struct {
 		bug, check, anomaly string
 		plant               func(*world)

@@ -144,7 +144,12 @@ func openContent(t testing.TB, fsys vfs.FS) (content, error) {
 // on a copy of the disk, and passes the copy to `check`.
 func crashAtEachStep(t *testing.T, fresh func() *faultfs.Mem, do func(vfs.FS) error, check func(step int, disk *faultfs.Mem)) {
 	t.Helper()
-	for seed := range uint64(8) {
+	seeds := uint64(8)
+	if testing.Short() {
+		seeds = 1
+	}
+
+	for seed := range seeds {
 		disk, step := fresh(), 0
 		rng := rand.New(rand.NewPCG(seed, 1))
 		cut := func(faultfs.Op, string) error {

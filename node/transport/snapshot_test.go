@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
@@ -135,6 +136,7 @@ func TestSnapshotWithAnEmptyStateIsSent(t *testing.T) {
 }
 
 func TestBothSidesAbortASnapshotTransferWhenTheLinkBreaks(t *testing.T) {
+	testenv.Long(t)
 	data := state(6 << 20)
 	for _, after := range []int64{0, 100, 70_000, 3 << 20} {
 		for _, stall := range []bool{false, true} {
@@ -223,6 +225,7 @@ func TestSnapshotSenderWaitsOnlyForABusyReceiver(t *testing.T) {
 }
 
 func TestRefusalOfASnapshotStatesTheReason(t *testing.T) {
+	testenv.Long(t)
 	b, _ := newReceiver(t, 2, func(c *setup) {
 		c.SnapshotBytes = 30 << 20
 		c.ReceiveSnapshot = func(_ context.Context, _ raft.Message, body io.Reader) error {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // renumber changes the number of the first pod, as `ordinals: {start: 1}` in the StatefulSet does. Kubernetes then stops pod 0 and
@@ -29,6 +31,7 @@ func (p *pods) files(ordinal int) int {
 }
 
 func TestARestartedPodKeepsItsDataIfAStatefulSetStartsAtOne(t *testing.T) {
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(3)
 	p.awaitVoters(0, 1, 2)

@@ -48,6 +48,7 @@ func TestAPodThatJoinListsAloneFindsItsOldCluster(t *testing.T) {
 }
 
 func TestASmallStatefulSetStartsACluster(t *testing.T) {
+	testenv.Long(t)
 	for replicas, voters := range map[int][]int{1: {0}, 2: {0, 1}} {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
 			p := newPods(t)
@@ -147,6 +148,7 @@ func TestAStatefulSetContinuesWithTheOnlyRemainingVolume(t *testing.T) {
 
 // Pod 0 returns on a copy of its volume from before the others joined. Only the API server tells pod 0 that other pods exist.
 func TestAPodOnAnOldCopyOfItsVolumeNeverLeadsAlone(t *testing.T) {
+	testenv.Long(t)
 	p := newPods(t)
 	p.join = podName(0)
 	p.scale(1)

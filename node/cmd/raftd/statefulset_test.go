@@ -235,6 +235,7 @@ func (p *pods) mustWrite(ordinal int) {
 }
 
 func TestPodsJoinAndLeaveWhenAStatefulSetIsScaled(t *testing.T) {
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(3)
 	p.awaitVoters(0, 1, 2)

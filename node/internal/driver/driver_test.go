@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
@@ -321,6 +322,7 @@ func TestReadsOfOneBatchShareOneRequest(t *testing.T) {
 }
 
 func TestLeaderWritesManyLargeCommandsInParts(t *testing.T) {
+	testenv.Long(t)
 	cl := newCluster(t, 1)
 	cl.elect(1)
 	var answers []*answered
@@ -349,6 +351,7 @@ func TestLeaderWritesManyLargeCommandsInParts(t *testing.T) {
 }
 
 func TestLeaderWithABusyDiskRefusesCommandsAboveItsLimit(t *testing.T) {
+	testenv.Long(t)
 	cl := newCluster(t, 1)
 	cl.elect(1)
 	var answers []*answered

@@ -3,6 +3,8 @@ package founding
 import (
 	"slices"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 var plans = []plan{
@@ -77,6 +79,7 @@ func expectViolations(t *testing.T, plans map[string][]plan) {
 }
 
 func TestTheSearchOverReturnsFindsPlantedFaults(t *testing.T) {
+	testenv.Long(t)
 	expectViolations(t, map[string][]plan{
 		twoClusters: {
 			{name: "the only voter in a copy asks nobody", planted: returnsUnasked, budget: budget{stops: 1, returns: 1}, earlyCopy: true},

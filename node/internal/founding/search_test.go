@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/internal/testenv"
 )
 
 // scenario is a group of nodes that start together. The search tries every order in which they ask, answer, decide, stop and restart.
@@ -375,6 +377,7 @@ func TestNoOrderOfStartsGivesTwoClustersOrGetsStuck(t *testing.T) {
 }
 
 func TestTheSearchFindsPlantedFaults(t *testing.T) {
+	testenv.Long(t)
 	for _, c := range []struct {
 		name    string
 		planted fault

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -51,8 +52,8 @@ func TestDecodeReadsWhatAppendBinaryWrote(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(c, got); diff != "" {
-			t.Errorf("Decode returned a different command (-encoded +decoded):\n%s", diff)
+		if !reflect.DeepEqual(c, got) { // cmp.Diff needs a second for the largest value
+			t.Errorf("Decode returned a different command (-encoded +decoded):\n%s", cmp.Diff(c, got))
 		}
 	}
 }

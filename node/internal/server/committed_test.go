@@ -3,10 +3,13 @@ package server
 import (
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // While nothing can be committed, no route may say that it has changed the cluster or a key, not even when the request is repeated.
 func TestNoRouteConfirmsAChangeThatIsNotCommitted(t *testing.T) {
+	testenv.Long(t)
 	bodies := map[string]string{"/v1/txn": `{"then":[{"put":"k","value":"v"}]}`}
 	for _, route := range startOne(t, nil).server.routeNames {
 		method, path, _ := strings.Cut(route, " ")

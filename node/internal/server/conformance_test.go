@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node"
 	"raftlab/node/transport"
 	"raftlab/raft"
@@ -294,6 +295,7 @@ func (w *faultyCluster) brokenAt(t *testing.T, stage string, send func() (finish
 
 // If the connection breaks during a write, the follower's reply must tell the client whether the write may have taken effect.
 func TestTheReplyIsCorrectWhenTheConnectionToTheLeaderBreaks(t *testing.T) {
+	testenv.Long(t)
 	w := newFaultyCluster(t)
 	for _, stage := range stages {
 		for _, method := range []string{"PUT", "DELETE"} {

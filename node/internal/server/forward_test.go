@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/internal/format"
 )
 
@@ -51,6 +52,7 @@ func TestEveryNodeServesReadsAndWrites(t *testing.T) {
 // A leader lost its disk, and a node of a new cluster runs at its address. Nodes of the old cluster still forward writes to
 // this address. The new node must not acknowledge these writes, because the old cluster would never store them.
 func TestANodeOfAnotherClusterRefusesWritesForwardedToALostLeader(t *testing.T) {
+	testenv.Long(t)
 	other := start(t, newNetwork(), 7, 0xbad, nil)
 	eventually(t, "the new cluster has a leader", func() bool { _, err := other.node.ReadIndex(t.Context()); return err == nil })
 	last := other.node.Status().Last

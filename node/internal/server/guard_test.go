@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // startLogged starts a node without a token, and returns a function that lists its keys under a host name.
@@ -69,6 +71,7 @@ func TestAHundredAllowedHostNamesAllGetThrough(t *testing.T) {
 
 // Many of these prefixes begin with the name of another application, as app1 and app10 do.
 func TestAThousandApplicationsWithTenPrefixesEachAllGetThrough(t *testing.T) {
+	testenv.Long(t)
 	var grants []Grant
 	for i := range 1000 {
 		g := Grant{Name: fmt.Sprint("app", i), Token: fmt.Sprint("secret", i), Read: []string{"shared/"}}

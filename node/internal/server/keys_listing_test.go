@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
@@ -63,6 +64,7 @@ func TestAListingThatItsNodeHasDroppedGoesOnUnlessKeysAheadHaveChanged(t *testin
 }
 
 func TestAbandonedListingsDisturbNoOtherOne(t *testing.T) {
+	testenv.Long(t)
 	m := startOne(t, nil)
 	putKeys(t, m, "p/a", "p/b", "p/c", "q/a", "q/b")
 	second := beginListing(t, m, "")

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/testenv"
 	"raftlab/node/transport"
 )
 
@@ -602,6 +603,7 @@ func (m *rightsModel) checkStore(leader *member) error {
 }
 
 func TestRandomRequestsWithRandomRightsAgreeWithTheModel(t *testing.T) {
+	testenv.Long(t)
 	trial := rightsTrial{requests: 1500, allowed: map[string]int{}, denied: map[string]int{}}
 	for trial.seed = range 3 {
 		inVirtualTime(t, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/node"
 	"raftlab/raft"
 )
@@ -112,6 +113,7 @@ func (o *observations) checkReadiness(c *servingCluster, id raft.ID, where strin
 }
 
 func TestStaleReadsNeverGoBackUnderRandomFaults(t *testing.T) {
+	testenv.Long(t)
 	seen := observeRandomFaults(t, nil)
 	if len(seen.wentBack) > 0 {
 		t.Error(seen.wentBack[0])
@@ -122,6 +124,7 @@ func TestStaleReadsNeverGoBackUnderRandomFaults(t *testing.T) {
 }
 
 func TestANodeThatStaysReadyServesUnderRandomFaults(t *testing.T) {
+	testenv.Long(t)
 	seen := observeRandomFaults(t, nil)
 	if len(seen.readyButFailing) > 0 {
 		t.Error(seen.readyButFailing[0])
@@ -142,6 +145,7 @@ func (n trustsItsLog) Probe(ctx context.Context) error {
 }
 
 func TestRandomFaultsFindAStaleReadThatGoesBack(t *testing.T) {
+	testenv.Long(t)
 	seen := observeRandomFaults(t, func(n *node.Node) Node { return trustsItsLog{n} })
 	if len(seen.wentBack) == 0 {
 		t.Errorf("no seed below %d has found the planted bug", faultSeeds)
@@ -157,6 +161,7 @@ func (n probesOnlyReads) Probe(ctx context.Context) error {
 }
 
 func TestRandomFaultsFindAReadyNodeThatCannotServe(t *testing.T) {
+	testenv.Long(t)
 	seen := observeRandomFaults(t, func(n *node.Node) Node { return probesOnlyReads{n} })
 	if len(seen.readyButFailing) == 0 {
 		t.Errorf("no seed below %d has found the planted bug", faultSeeds)
@@ -178,6 +183,7 @@ func TestALeaderWhoseFollowersStoreNothingIsNotReady(t *testing.T) {
 }
 
 func TestNodesWithSlowDisksStayReadyWhileTheirRequestsSucceed(t *testing.T) {
+	testenv.Long(t)
 	for _, syncTime := range []time.Duration{1400 * time.Millisecond, 2300 * time.Millisecond} { // a write can wait for two syncs
 		inVirtualTime(t, func(t *testing.T) {
 			c := startServingWith(t, 1, nil, 200)

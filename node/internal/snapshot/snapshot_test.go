@@ -130,7 +130,13 @@ func TestCrashAtAnyStepKeepsCommittedSnapshots(t *testing.T) {
 		streams = append(streams, raw(t, source, at(i)))
 	}
 	seen := map[string]int{}
-	for seed := range uint64(60) {
+
+	seeds := uint64(60)
+	if testing.Short() {
+		seeds = 10
+	}
+
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		disk := faultfs.NewMem()
 		committed := raft.Index(0)

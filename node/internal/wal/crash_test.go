@@ -119,7 +119,12 @@ func (m *model) step(rng *rand.Rand, l *Log) error {
 }
 
 func TestCrashAtAnyStepKeepsSyncedData(t *testing.T) {
-	for seed := range uint64(40) {
+	seeds := uint64(40)
+	if testing.Short() {
+		seeds = 15
+	}
+
+	for seed := range seeds {
 		for _, o := range []Sizes{small, tiny} {
 			crashRun(t, fmt.Sprintf("seed %d, options %+v", seed, o), rand.New(rand.NewPCG(seed, uint64(o.Segment))), o, 30, 3)
 		}

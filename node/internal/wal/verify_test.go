@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"raftlab/internal/node/faultfs"
+	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -68,6 +69,7 @@ func TestVerifyReportsWhatOpenWouldFind(t *testing.T) {
 
 // While Verify reads the log, another goroutine appends entries and deletes log files as fast as possible.
 func TestVerifyReportsNoDamageWhileANodeWrites(t *testing.T) {
+	testenv.Long(t)
 	where := filepath.Join(t.TempDir(), "log")
 	l, err := Create(vfs.OS{}, where, self, Sizes{Segment: 20_000, Chunk: 8192, page: 4096})
 	must(t, err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )
@@ -55,6 +56,7 @@ func (b Bounds) reached(t *testing.T, plain bool) map[uint64]bool {
 }
 
 func TestSearchFindsPlantedBugs(t *testing.T) {
+	testenv.Long(t)
 	forgetVote := func(d raft.PersistentState) raft.PersistentState { d.HardState.Vote = 0; return d }
 	loseLast := func(d raft.PersistentState) raft.PersistentState {
 		if n := len(d.Entries); n > 1 {
