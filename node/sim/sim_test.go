@@ -61,6 +61,16 @@ func TestSwarmPassesAllChecksAndReachesEveryMark(t *testing.T) {
 	}
 }
 
+// TestTheFirstSeedsPassAllChecks is the part of the swarm that is quick enough for -short.
+func TestTheFirstSeedsPassAllChecks(t *testing.T) {
+	for seed := range uint64(15) {
+		r, err := Run(seed, Options{SkipMarks: true})
+		if err != nil || r.Failure != nil {
+			t.Fatalf("seed %d: %v %v\nrepeat: raftlab sim --seed %[1]d", seed, err, r.Failure)
+		}
+	}
+}
+
 // TestEqualSeedsGiveEqualRuns checks that two runs of a seed are equal, even if only the second run records a trace.
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 	seen := map[uint64]uint64{}
