@@ -149,7 +149,7 @@ var all = []Check{
 	{Name: Commands, Class: Recovery, Excuse: Converges,
 		Headline: "A command stopped working.",
 		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` worked earlier in the run, but now fails for " +
-			"`--converge-within` with no fault active; the verdict is UNKNOWN if the store acknowledges a command without executing it"},
+			"`--converge-within` with no fault active; the verdict is UNKNOWN if the store acknowledges a command without executing it, or takes longer than that to accept an `add` or `remove`"},
 	{Name: Proven, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if a fault is not verified at one of its targets, or if the final reads did not succeed"},
 	{Name: WholeSchedule, Class: Testing,

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,6 +38,10 @@ func (j *judge) checkAvailability() Check {
 		return c.with(Unknown, "no client tried all nodes")
 	case j.NoMonitor == "" && !j.leaderKnown():
 		return c.with(Unknown, "no node ever reported its status, so the time without a leader is unknown")
+	}
+
+	if reason := cmp.Or(p.slowFailover(), p.unforwardedWrite()); reason != "" {
+		return c.with(Unknown, reason)
 	}
 	return p.unlessUnjudged(c)
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -28,7 +29,7 @@ func (j *judge) addCommands() {
 	if len(j.Commands.Views) > 0 {
 		j.violation(checklist.Members, func() Check { return j.checkMembers(writes) })
 	}
-	j.add(checklist.Commands, func() Check { return j.unlessIdle(j.checkCommands(writes)) })
+	j.add(checklist.Commands, func() Check { return j.unlessSlowChange(j.unlessIdle(j.checkCommands(writes)), writes) })
 }
 
 // checkMembers compares each view with that of its leader, and with the command that decides it.
@@ -167,7 +168,6 @@ func statementOf(v operator.View) string {
 // checkCommands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
 func (j *judge) checkCommands(writes load) Check {
 	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Commands), "command")}
-	bound := max(j.Bounds.Client, j.Bounds.Converge)
 
 	for _, tries := range lastTries(j.Commands.Commands) {
 		owed := slices.IndexFunc(tries, j.Commands.WorkedBefore) // a peer may have shown only meanwhile that it works
@@ -178,15 +178,9 @@ func (j *judge) checkCommands(writes load) Check {
 		first := tries[0]
 		last := tries[len(tries)-1]
 
-		isOther := func(f fault.Record) bool { return f.Number != first.Fault && f.Done() }
-		for _, calm := range outside(control.Interval{From: first.From, To: last.To}, merged(append(timesOf(j.Faults, isOther), j.deaths()...))) {
-			served := writes.succeeded(control.Interval{From: middle(calm), To: calm.To}) // otherwise the rule of progress reports it
-			if calm.To-calm.From <= bound || !served {
-				continue
-			}
-
+		for _, calm := range j.overdue(vainTries{first, last}, writes) {
 			reason := fmt.Sprintf("the %s command worked earlier, but failed %d attempts over %v with no fault active; the limit is %v; %s",
-				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(bound), answerOf(last))
+				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(j.nodeBound()), answerOf(last))
 			seen := sighting{Interval: calm, kind: refusedTransfer, check: checklist.Commands, quote: reason, tries: &vainTries{first, last}}
 			if first.Name == harness.TransferTask && j.excuse(seen)[0].verdict == Pass {
 				break
@@ -205,6 +199,59 @@ func (j *judge) checkCommands(writes load) Check {
 
 // vainTries are the ends of a series of commands without success.
 type vainTries struct{ first, last operator.Command }
+
+// overdue returns the parts of a series that exceeded the bound without another fault, while the cluster served writes. Without writes,
+// the rule of progress reports the stall.
+func (j *judge) overdue(tries vainTries, writes load) []control.Interval {
+	isOther := func(f fault.Record) bool { return f.Number != tries.first.Fault && f.Done() }
+	disturbed := merged(append(timesOf(j.Faults, isOther), j.deaths()...))
+
+	return sets.Filter(outside(control.Interval{From: tries.first.From, To: tries.last.To}, disturbed), func(calm control.Interval) bool {
+		return calm.To-calm.From > j.nodeBound() && writes.succeeded(control.Interval{From: middle(calm), To: calm.To})
+	})
+}
+
+// unlessSlowChange keeps a change of the members from passing that took effect only after the bound. It is no FAIL, because a correct store
+// may wait so long for a new node.
+func (j *judge) unlessSlowChange(check Check, writes load) Check {
+	for _, tries := range j.delayedChanges() {
+		overdue := j.overdue(tries, writes)
+		if check.Verdict != Pass || len(overdue) == 0 {
+			continue
+		}
+
+		lasted := tries.last.To - tries.first.From
+		why := fmt.Sprintf("the command %s kept failing for %v although writes succeeded; the limit is %v; %s",
+			tries.last.Request, humanize.Duration(lasted), humanize.Duration(j.nodeBound()), answerOf(tries.last))
+		enough := lasted.Truncate(10*time.Second) + 10*time.Second
+		return check.with(Unknown, j.ask(declare.Missing{Why: why, Field: "converge-within", Value: enough.String()}))
+	}
+	return check
+}
+
+// delayedChanges returns each unbroken series of add or remove in vain whose fault was verified in the end. It leaves out chains, which may
+// block their own commands.
+func (j *judge) delayedChanges() (series []vainTries) {
+	for _, c := range j.Commands.Commands {
+		hasSentIt := func(f fault.Record) bool {
+			return f.Number == c.Fault && !f.Fault.Directs() && f.Evidence.Outcome == fault.Verified
+		}
+		isChange := c.Name == harness.AddTask || c.Name == harness.RemoveTask
+		if !isChange || !c.InVain() || !slices.ContainsFunc(j.Faults, hasSentIt) {
+			continue
+		}
+
+		i := slices.IndexFunc(series, func(s vainTries) bool {
+			return s.last.Fault == c.Fault && s.last.Name == c.Name && s.last.Other == c.Other && c.From-s.last.To < retryMax
+		})
+		if i < 0 {
+			series = append(series, vainTries{c, c})
+		} else {
+			series[i].last = c
+		}
+	}
+	return series
+}
 
 // mayBePreferred reports whether a store with priorities may have kept its leader on purpose, from the first transfer to the last:
 // this node has taken the lead back, or has never agreed to hand over.

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +129,36 @@ func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
 
 		j.addCommands()
 		if j.worst() != c.want {
+			t.Errorf("%s: got %+v, want %s", name, j.result.Checks, c.want)
+		}
+	}
+}
+
+func TestAChangeOfMembersThatWorksOnlyAfterTheBoundIsUnknown(t *testing.T) {
+	pause := fault.Record{Number: 2, Fault: fault.Fault{Kind: fault.Pause}, From: 25 * time.Second, To: 40 * time.Second}
+	for name, c := range map[string]struct {
+		change func(*judge)
+		want   Verdict
+	}{
+		"refused for 45 s":           {func(*judge) {}, Unknown},
+		"the printed line is set":    {func(j *judge) { j.Bounds.Converge = 50 * time.Second }, Pass},
+		"refused for 25 s":           {func(j *judge) { j.Commands.Commands = j.Commands.Commands[20:] }, Pass},
+		"two efforts far apart":      {func(j *judge) { j.Commands.Commands = slices.Delete(j.Commands.Commands, 2, 40) }, Pass},
+		"another fault was in force": {func(j *judge) { j.Faults = append(j.Faults, pause) }, Pass},
+		"no write succeeded either":  {func(j *judge) { j.History.Operations = nil }, Pass},
+		"a chain has sent it":        {func(j *judge) { j.Faults[0].Fault.Kind = fault.Chain }, Pass},
+	} {
+		j := withCommands()
+		j.Faults = []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Add}, Evidence: fault.Evidence{Outcome: fault.Verified}}}
+		for at := 10; at < 55; at++ {
+			alsoSent(harness.AddTask, linearizability.Failed, at, at+1)(j)
+		}
+		alsoSent(harness.AddTask, linearizability.OK, 55, 56)(j)
+		c.change(j)
+
+		j.addCommands()
+		asks := strings.HasSuffix(j.result.Checks[0].Reason, "x-raftlab: converge-within: 50s")
+		if j.worst() != c.want || asks != (c.want == Unknown) {
 			t.Errorf("%s: got %+v, want %s", name, j.result.Checks, c.want)
 		}
 	}

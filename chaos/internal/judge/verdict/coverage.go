@@ -73,7 +73,7 @@ func (j *judge) checkCoverage() Check {
 		v.missing = append(v.missing, "no fault was injected")
 	}
 
-	reasons := slices.Concat(v.missing, j.leftOutByStore(), j.droppedByStore(), j.slowStart(), j.neverSucceeded())
+	reasons := slices.Concat(v.missing, j.leftOutByStore(), j.droppedByStore(), j.slowStart(), j.unseenNewcomer(), j.neverSucceeded())
 	if len(reasons) > 0 {
 		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}

@@ -151,6 +151,15 @@ func (j *judge) lack(field declare.Missing) {
 	j.result.Undeclared = declare.Join(j.result.Undeclared, field)
 }
 
+// ask returns the reason of a check that lacks a time in x-raftlab. On an overloaded machine, that time says nothing about the store, so a
+// hunt does not get it.
+func (j *judge) ask(field declare.Missing) string {
+	if j.Overload.IsZero() {
+		j.lack(field)
+	}
+	return field.Why + toAccept("this is normal", field.Line())
+}
+
 const autopilotLine = `autopilot: "true"`
 
 // adding is for a failure that is not proven. Its check is not Excused, so a hunt does not try to confirm it.

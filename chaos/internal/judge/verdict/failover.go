@@ -1,11 +1,13 @@
 package verdict
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/inferred"
@@ -131,6 +133,23 @@ func (j *judge) suspectedElection(w wait) time.Duration {
 		return w.lasted()
 	}
 	return j.slowElection(w)
+}
+
+// slowFailover returns a text if the first failover took longer than the default bound. The lab measures that failover to set the bound,
+// so only a declaration can tell a slow store from a stall.
+func (j *judge) slowFailover() string {
+	usual := Bounds{}.Or(0, harness.Pace{}).Leader
+	if !j.hasMeasuredBound() || j.Election <= usual {
+		return ""
+	}
+
+	why := fmt.Sprintf("the first failover took %v; the default limit is %v", humanize.Duration(j.Election), usual)
+	return j.ask(declare.Missing{Why: why, Field: "election", Value: j.Election.Round(time.Second).String()})
+}
+
+// hasMeasuredBound reports whether Bounds.Leader follows the first failover, because the user has declared neither.
+func (j *judge) hasMeasuredBound() bool {
+	return !j.HasFailover && j.Bounds.Leader == Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
 }
 
 func (j *judge) awaitsSlowElection(s sighting) bool { return j.suspectedElection(*s.wait) > 0 }

@@ -108,9 +108,13 @@ func (p *progress) isBeyondChance(tries load, calmTimes []control.Interval) bool
 		return slices.Contains(servers, op.Node) && !mayBeDead && slices.ContainsFunc(calmTimes, isInside)
 	})
 	failed := calm.only(func(op *operation) bool { return op.Outcome != linearizability.OK })
+	return len(servers) > 0 && isUnlikely(len(tries), len(failed), len(calm))
+}
 
-	failureRate := float64(len(failed)+1) / float64(len(calm)+2) // Laplace's rule of succession
-	return len(servers) > 0 && len(tries) >= liveness.AbnormalTries && math.Pow(failureRate, float64(len(tries))) < chanceMax
+// isUnlikely reports whether chance cannot explain a row of failures, given how many of some comparable tries have failed.
+func isUnlikely(row, failed, tried int) bool {
+	failureRate := float64(failed+1) / float64(tried+2) // Laplace's rule of succession
+	return row >= liveness.AbnormalTries && math.Pow(failureRate, float64(row)) < chanceMax
 }
 
 func (l load) during() control.Interval { return control.Interval{From: l[0].Call, To: l.end()} }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
@@ -207,9 +208,27 @@ func (j *judge) slowStart() []string {
 	}
 
 	why := "the nodes took " + humanize.Duration(j.FirstStart).String() + " to start for the first time"
-	missing := declare.Missing{Why: why, Field: "recovery", Value: j.FirstStart.Round(time.Second).String()}
-	j.lack(missing)
-	return []string{why + toAccept("this is normal", missing.Line())}
+	return []string{j.ask(declare.Missing{Why: why, Field: "recovery", Value: j.FirstStart.Round(time.Second).String()})}
+}
+
+// unseenNewcomer returns a text if the lab has added a node, and no follower reports an index. A new node that never catches up then looks
+// like one that works, because it can pass requests on to the leader.
+func (j *judge) unseenNewcomer() []string {
+	addsNode := func(f fault.Record) bool { return len(f.Joined) > 0 || f.Place.Word == chain.Start }
+	if !slices.ContainsFunc(j.injections(), addsNode) {
+		return nil
+	}
+
+	showsIndex := func(s monitoring.Sample) bool {
+		return s.Status != nil && s.Status.Role != "leader" && max(s.Status.Applied, s.Status.Commit) > 0
+	}
+	for _, samples := range j.samples {
+		if slices.ContainsFunc(samples, showsIndex) {
+			return nil
+		}
+	}
+	return []string{"followers report no index, so the lab cannot tell whether new nodes catch up; " +
+		"add `applied` to the status, or remove the spare nodes"}
 }
 
 // droppedByStore returns a text if the store has taken a vote that no fault and no command has taken, and declares no autopilot. The lab

@@ -281,8 +281,8 @@ func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 
 func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 	for want, plant := range map[string]func(*Record){
-		"the limit without a leader is 1m15s": func(r *Record) {
-			r.Election = 25 * time.Second
+		"the limit without a leader is 24s": func(r *Record) {
+			r.Election = 8 * time.Second
 			r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
 		},
 		"an election storm: 140 terms in 1.4s": func(r *Record) {

@@ -1,11 +1,13 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -75,6 +77,32 @@ func TestASlowFirstElectionLetsNoSlowFailoverPass(t *testing.T) {
 	}
 }
 
+func TestAFirstFailoverBeyondTheDefaultBoundPassesOnlyIfItIsDeclared(t *testing.T) {
+	for name, c := range map[string]struct {
+		took     time.Duration
+		declared bool
+		set      Bounds
+		want     Verdict
+	}{
+		"within the default":   {took: 10 * time.Second, want: Pass},
+		"beyond the default":   {took: 25 * time.Second, want: Unknown},
+		"a declared election":  {took: 25 * time.Second, declared: true, want: Pass},
+		"ten times as slow":    {took: 250 * time.Second, declared: true, want: Pass},
+		"the user's own bound": {took: 25 * time.Second, set: Bounds{Leader: time.Minute}, want: Pass},
+	} {
+		r, got := healthy(t).inject("crash n3").with(func(r *Record) {
+			r.Election = c.took
+			r.HasFailover = c.declared
+			r.Bounds = c.set.Or(3, harness.Pace{Election: c.took})
+		}).judged()
+
+		asks := strings.HasSuffix(got.Reason, "x-raftlab: election: 25s") && len(r.Undeclared) == 1
+		if got.Verdict != c.want || asks != (c.want == Unknown) {
+			t.Errorf("%s: want %s, got %+v", name, c.want, got)
+		}
+	}
+}
+
 // withNewcomer lets a fault add s1 at 10 s. The function `status` returns its answer, given that of n2.
 func withNewcomer(t *testing.T, text string, status func(at time.Duration, own harness.Status) *harness.Status) *cluster {
 	c := healthy(t).inject(text)
@@ -102,6 +130,32 @@ func TestANewNodeMustAdvanceLikeAnyOtherMember(t *testing.T) {
 			if got.Verdict != want {
 				t.Errorf("%s: want %s, got %+v", text, want, got)
 			}
+		}
+	}
+}
+
+func TestANewNodeIsCoveredOnlyIfFollowersReportAnIndex(t *testing.T) {
+	for name, c := range map[string]struct {
+		follower harness.Status
+		joins    bool
+		want     Verdict
+	}{
+		"an applied index": {harness.Status{Role: "follower", Applied: 9}, true, Pass},
+		"a commit index":   {harness.Status{Role: "follower", Commit: 9}, true, Pass},
+		"no index":         {harness.Status{Role: "follower"}, true, Unknown},
+		"no new node":      {harness.Status{Role: "follower"}, false, Pass},
+	} {
+		run := withNewcomer(t, "add all", func(time.Duration, harness.Status) *harness.Status { return &c.follower })
+		for _, s := range slices.Concat(run.samples["n2"], run.samples["n3"]) {
+			*s.Status = c.follower
+		}
+		if !c.joins {
+			run.Faults[0].Joined = nil
+		}
+
+		r, _ := run.judged()
+		if got := verdictOf(r, checklist.Coverage); got.Verdict != c.want {
+			t.Errorf("%s: want %s, got %+v", name, c.want, got)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/history/refusal"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -31,8 +32,8 @@ func (p *progress) unservingNode() []string {
 	return nil
 }
 
-// unforwardedWrite warns of a function that never succeeds at a follower, although followers serve other writes. Many stores send all
-// writes to the leader, but hardly any sends only one kind. Without a status, it looks at each node by itself.
+// unforwardedWrite returns a text if a function never succeeds at a follower, although followers serve other writes. Many stores send all
+// writes to the leader, but hardly any sends only one kind, so the client must say so. Without a status, it looks at each node by itself.
 func (p *progress) unforwardedWrite() string {
 	if p.NoMonitor == "" {
 		isAtFollower := func(op *operation) bool {
@@ -50,7 +51,8 @@ func (p *progress) unforwardedWrite() string {
 	return ""
 }
 
-// lonelyFailure warns if one kind of write always fails among the selected operations, while more than a share of another kind succeeds.
+// lonelyFailure returns a text if one kind of write works elsewhere, but always fails among the selected operations. More than a share of
+// another kind must succeed there, and too often for chance to explain the failures.
 func (p *progress) lonelyFailure(whoServes string, isSelected func(*operation) bool, share float64) string {
 	tries := map[linearizability.Kind]load{}
 	successes := map[linearizability.Kind]int{}
@@ -67,19 +69,30 @@ func (p *progress) lonelyFailure(whoServes string, isSelected func(*operation) b
 	}
 
 	functions := slices.Sorted(maps.Keys(tries))
-	mostlyWorks := func(function linearizability.Kind) bool {
-		return float64(successes[function]) > share*float64(len(tries[function]))
-	}
-	neverWorks := func(function linearizability.Kind) bool {
-		return successes[function] == 0 && len(tries[function]) >= liveness.AbnormalTries
-	}
-	i := slices.IndexFunc(functions, neverWorks)
-	if i < 0 || !slices.ContainsFunc(functions, mostlyWorks) {
-		return ""
-	}
+	for _, function := range functions {
+		failed := tries[function]
+		standsOut := func(other linearizability.Kind) bool {
+			mostlyWorks := float64(successes[other]) > share*float64(len(tries[other]))
+			return mostlyWorks && isUnlikely(len(failed), len(tries[other])-successes[other], len(tries[other]))
+		}
+		worked := func(op *operation) bool { return op.Kind == function && op.Outcome == linearizability.OK }
 
-	failed := tries[functions[i]]
-	return fmt.Sprintf("%s other writes, but failed all %s; most frequent error: %s", whoServes, describeTries(failed), failed.usualError())
+		isLonely := successes[function] == 0 && slices.ContainsFunc(functions, standsOut) && slices.ContainsFunc(p.load, worked)
+		isDeclared := 2*len(failed.only(p.isLeftToLeader)) > len(failed)
+		if isLonely && !isDeclared {
+			return fmt.Sprintf("%s other writes, but failed all %s; most frequent error: %s; if only the leader serves %s, "+
+				"have the client report the error read-only, or with http, list the reply under not-executed",
+				whoServes, describeTries(failed), failed.usualError(), function)
+		}
+	}
+	return ""
+}
+
+// isLeftToLeader reports whether a failure is a declared refusal. The outcome Failed of a client program is none, because its template may
+// choose that for any error.
+func (j *judge) isLeftToLeader(op *operation) bool {
+	hasClientProgram := len(j.Declared) > 0
+	return refusal.ByFollower(op.Error) || op.Outcome == linearizability.Failed && !hasClientProgram
 }
 
 func changesData(op *operation) bool {

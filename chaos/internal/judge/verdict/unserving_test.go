@@ -47,27 +47,55 @@ func TestAMemberThatStopsServingIsNoticedWhileOthersServe(t *testing.T) {
 	}
 }
 
+// withDeletes turns each get into a delete, which has this result at the followers.
+func withDeletes(atFollowers linearizability.Result) func(*Record) {
+	return func(r *Record) {
+		for i := range r.History.Operations {
+			op := &r.History.Operations[i]
+			if op.Kind != linearizability.Get {
+				continue
+			}
+
+			op.Kind = linearizability.Delete
+			if op.Node != "n1" {
+				op.Result = atFollowers
+			}
+		}
+	}
+}
+
 func TestAWriteThatOnlyTheLeaderServesIsNoticedIfFollowersServeOthers(t *testing.T) {
-	for _, forwardsPuts := range []bool{true, false} {
-		run := healthy(t)
-		for i, op := range run.History.Operations {
-			if op.Kind == linearizability.Get {
-				op.Kind = linearizability.Delete
+	lost := withDeletes(linearizability.Result{Outcome: linearizability.Unknown, Error: "status 405"})
+	refused := withDeletes(linearizability.Result{Outcome: linearizability.Failed, Error: "status 405"})
+	readOnly := withDeletes(linearizability.Result{Outcome: linearizability.Failed, Error: "read-only"})
+	byProgram := func(r *Record) { r.Declared = []string{"put", "delete"} }
+	noStatus := func(r *Record) { r.NoMonitor = "no status" }
+	failingPuts := func(every int) func(*Record) {
+		return func(r *Record) {
+			for i, op := range r.History.Operations {
+				if op.Kind == linearizability.Put && op.Node != "n1" && int(op.Call.Seconds())%every == 0 {
+					r.History.Operations[i].Outcome = linearizability.Unknown
+				}
 			}
-			if op.Node != "n1" && (op.Kind == linearizability.Delete || !forwardsPuts) {
-				op.Outcome = linearizability.Failed
-			}
-			run.History.Operations[i] = op
 		}
+	}
+	brief := func(r *Record) { r.History.Operations = r.History.Operations[:5*6] }
 
-		result, _ := run.judged()
-		if strings.Contains(strings.Join(result.Warnings, "; "), "failed all 200 delete calls") != forwardsPuts {
-			t.Errorf("with forwardsPuts %t, got the warnings %q", forwardsPuts, result.Warnings)
-		}
-
-		result, _ = run.with(func(r *Record) { r.NoMonitor = "no status" }).judged()
-		if strings.Contains(strings.Join(result.Warnings, "; "), "n2 serves other writes, but failed all") != forwardsPuts {
-			t.Errorf("with forwardsPuts %t and no status, got the warnings %q", forwardsPuts, result.Warnings)
+	for name, c := range map[string]struct {
+		run  *cluster
+		want Verdict
+	}{
+		"an undeclared reply":            {healthy(t).with(lost), Unknown},
+		"the same without a status":      {healthy(t).with(lost).with(noStatus), Unknown},
+		"a client program says failed":   {healthy(t).with(refused).with(byProgram), Unknown},
+		"it says read-only":              {healthy(t).with(readOnly).with(byProgram), Pass},
+		"the reply is in not-executed":   {healthy(t).with(refused), Pass},
+		"followers serve no write":       {healthy(t).with(lost).with(failingPuts(1)), Pass},
+		"chance can explain a few tries": {healthy(t).with(lost).with(failingPuts(3)).with(brief), Pass},
+	} {
+		_, got := c.run.judged()
+		if got.Verdict != c.want || strings.Contains(got.Reason, "other writes, but failed all") != (c.want == Unknown) {
+			t.Errorf("%s: want %s, got %+v", name, c.want, got)
 		}
 	}
 }

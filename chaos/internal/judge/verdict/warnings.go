@@ -19,7 +19,7 @@ import (
 
 // warn adds the warnings that are no excuses.
 func (p *progress) warn() {
-	for _, text := range []string{p.raisedBound(), p.slowStatus(), p.electionStorm(), p.slowWrites(), p.unforwardedWrite()} {
+	for _, text := range []string{p.raisedBound(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
@@ -61,15 +61,14 @@ func (j *judge) slowStatus() string {
 	return ""
 }
 
-// raisedBound warns if the store has set its own bound with a long election.
+// raisedBound warns if the store has raised its own bound with an election that the default still allows.
 func (j *judge) raisedBound() string {
 	usual := Bounds{}.Or(0, harness.Pace{}).Leader
-	raised := Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
-	if j.HasFailover || raised < usual+time.Second || j.Bounds.Leader != raised {
+	if !j.hasMeasuredBound() || j.Bounds.Leader < usual+time.Second || j.Election > usual {
 		return ""
 	}
 	return fmt.Sprintf("an election took %v, so the limit without a leader is %v instead of %v; set --leader-within or --election to pin it",
-		humanize.Duration(j.Election), humanize.Duration(raised), usual)
+		humanize.Duration(j.Election), humanize.Duration(j.Bounds.Leader), usual)
 }
 
 // stormSightings is how many new terms the monitor must see in a storm, for which it needs about a second.

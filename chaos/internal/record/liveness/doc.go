@@ -26,9 +26,8 @@
 // In virtual time, messages count as time (work.go). During a stall, 2,000 messages on one link are one second, or more under a high
 // load.
 //
-// A stall must not excuse itself. So only the election at the start and the first plain failover can raise the bound for a leader. In a
-// plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed. The first recovery raises only
-// the bound for convergence, because any other would excuse a bug that keeps clients waiting through a slow restart.
+// A stall must not excuse itself. So only the first plain failover can raise the bound for a leader, and the run is UNKNOWN if it exceeds
+// the default bound. In a plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed.
 //
 // After a disk error, some stores stop their Raft but keep the process alive. The lab restarts such a node, as an operator would, if it
 // has no status, is not ready, or has a new role that is not one of Raft's. A stuck node whose status looks normal fails the run.
