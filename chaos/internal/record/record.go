@@ -15,13 +15,15 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
 // Run is an opened run directory. All callers get the same values, so none may change them. To see a file that has grown, open the run again.
 type Run struct {
-	Dir string
+	Dir    string
+	LogMax int // how much of each log is read, in bytes
 
 	history func() historyFile
 	samples func() (map[string][]monitoring.Sample, error)
@@ -30,7 +32,7 @@ type Run struct {
 
 // Log is what a node or a service has written.
 type Log struct {
-	Text  string // up to containers.LogMax bytes
+	Text  string // up to Run.LogMax bytes
 	Size  int    // of the whole file
 	Times string // see records.LogTimes
 	Err   error
@@ -48,6 +50,7 @@ type historyFile struct {
 func Open(dir string) *Run {
 	return &Run{
 		Dir:     dir,
+		LogMax:  containers.LogMax,
 		history: sync.OnceValue(func() historyFile { return readHistory(dir) }),
 		samples: sync.OnceValues(func() (map[string][]monitoring.Sample, error) { return monitoring.ReadSamples(dir) }),
 	}
@@ -65,7 +68,7 @@ func (r *Run) Samples() (map[string][]monitoring.Sample, error) { return r.sampl
 // Log returns the log of a node or a service.
 func (r *Run) Log(node string) Log {
 	read, _ := r.logs.LoadOrStore(node, sync.OnceValue(func() Log {
-		text, size, err := records.ReadLog(r.Dir, node)
+		text, size, err := records.ReadLog(r.Dir, node, r.LogMax)
 		return Log{Text: string(text), Size: size, Times: records.LogTimes(r.Dir, node), Err: err}
 	}))
 	return read.(func() Log)()

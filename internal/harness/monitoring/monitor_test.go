@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // scripted is a cluster and a store whose nodes report the status that the test sets.
@@ -287,6 +288,7 @@ func TestACorrectClusterHasNoFindings(t *testing.T) {
 // If a node leads when the monitor stops, the monitor must report only the leaderless interval before the first election. Stop
 // may abort the last request to the leader, but this must not add a leaderless interval.
 func TestALeaderStillLeadsWhenTheMonitorStops(t *testing.T) {
+	testenv.Long(t)
 	for range 300 {
 		s := newScripted("n1", "n2", "n3")
 		s.say("n1", &harness.Status{Role: "leader", Term: 1})

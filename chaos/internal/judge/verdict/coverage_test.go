@@ -12,6 +12,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
@@ -361,6 +362,7 @@ func TestTooFewSuccessesDuringAFaultMakeTheRunUnknown(t *testing.T) {
 
 // A test of two hours can contain a thousand faults. The check once needed more than half an hour for such a run.
 func TestTheCoverageCheckOfALongRunTakesSeconds(t *testing.T) {
+	testenv.Long(t)
 	var faults []fault.Record
 	var ops []linearizability.Operation
 	for i := range 1000 {

@@ -15,6 +15,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
@@ -120,6 +121,7 @@ func builtRecords(t *testing.T) []Record {
 
 // Each rule is switched off in turn, for the first run whose record names it.
 func TestEachRuleIsRecordedAndChangesARun(t *testing.T) {
+	testenv.Long(t)
 	names := excusedRuns(expectedChecks(t))
 	var records []Record
 	for _, name := range names {

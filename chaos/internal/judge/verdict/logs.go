@@ -15,7 +15,6 @@ import (
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
-	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
@@ -57,7 +56,7 @@ func (j *judge) readNodeLogs(run *record.Run) (logs []NodeLog) {
 		log := NodeLog{Node: node, Bytes: len(file.Text), Error: humanize.Error(file.Err), text: file.Text, times: file.Times}
 		if file.Size > len(file.Text) && file.Err == nil {
 			log.Error = fmt.Sprintf("%s logged more than %d MiB, which is all that the lab scans; lower its log level or shorten the run",
-				node, containers.LogMax>>20)
+				node, run.LogMax>>20)
 		}
 		log.found = j.reportsIn(log)
 		logs = append(logs, log)

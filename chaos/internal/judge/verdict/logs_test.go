@@ -14,7 +14,6 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record"
-	"raftlab/internal/backend/containers"
 )
 
 // withFiles lets a record read the files of its node n1.
@@ -124,16 +123,19 @@ func TestAReportThatRepeatsIsCountedInOneExcuse(t *testing.T) {
 
 func TestALogBeyondTheLimitCannotPassButCanFail(t *testing.T) {
 	for start, want := range map[string]Verdict{"started\n": Unknown, "panic: nil map\n": Fail} {
-		dir := t.TempDir()
-		if err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(start)}}); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Truncate(filepath.Join(dir, "nodes/n1/log"), 8*containers.LogMax); err != nil { // the file is sparse
+		run := record.Open(t.TempDir())
+		run.LogMax = 100
+		log := start + strings.Repeat("ok\n", run.LogMax) + "panic: unread\n"
+		if err := os.CopyFS(run.Dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(log)}}); err != nil {
 			t.Fatal(err)
 		}
 
-		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, nil).NodeLogs, "")
-		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "more than 64 MiB") {
+		j := &judge{Record: Record{Logged: []string{"n1"}}}
+		j.NodeLogs = j.readNodeLogs(run)
+		j.excuseReports()
+
+		got := checkPanics(j.NodeLogs, "")
+		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "n1 logged more than") {
 			t.Errorf("%q: got %+v", start, got)
 		}
 	}

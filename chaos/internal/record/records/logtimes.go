@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/backend/containers"
 	"raftlab/internal/text/mask"
 )
 
@@ -48,8 +47,8 @@ func Logged(run string) (nodes []string) {
 	return nodes
 }
 
-// ReadLog returns the first containers.LogMax bytes of the log of a node, and the size of all of it.
-func ReadLog(run, node string) (log []byte, size int, err error) {
+// ReadLog returns the first `limit` bytes of the log of a node, and the size of all of it.
+func ReadLog(run, node string, limit int) (log []byte, size int, err error) {
 	file, err := harness.OpenFile(run, filepath.Join("nodes", node, "log"))
 	if err != nil {
 		return nil, 0, err
@@ -60,7 +59,7 @@ func ReadLog(run, node string) (log []byte, size int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	log = make([]byte, min(info.Size(), containers.LogMax))
+	log = make([]byte, min(info.Size(), int64(limit)))
 	read, err := io.ReadFull(file, log)
 	return log[:read], int(info.Size()), err
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/testenv"
 )
 
 const (
@@ -151,6 +152,7 @@ func TestAnUnknownProtocolHasOnlySizes(t *testing.T) {
 }
 
 func TestAFullRecordStopsGrowingButStillNotesArrivals(t *testing.T) {
+	testenv.Long(t)
 	backlog := 0
 	r := recorded(t, func(w *wire) {
 		for range backlogMax + 10 {
