@@ -43,8 +43,8 @@ func TestASlowElectionBesideAnotherFaultRaisesTheBound(t *testing.T) {
 	x.Nodes = 5
 
 	result := judged(t, x)
-	if result.Verdict != chaos.Pass || len(result.Warnings) != 1 {
-		t.Errorf("seed 1: got %s (%s) with %q, want PASS with a warning", result.Verdict, result.Reason, result.Warnings)
+	if result.Verdict != chaos.Unknown || !strings.Contains(result.Reason, "the first failover took") {
+		t.Errorf("seed 1: got %s (%s), want UNKNOWN with the measured failover", result.Verdict, result.Reason)
 	}
 }
 

@@ -32,13 +32,14 @@ func TestASlowFailoverPassesWhateverTakesTheLeader(t *testing.T) {
 		[3]string{"server/main.go", `300*time.Millisecond, "shortest`, `11*time.Second, "shortest`},
 		[3]string{"server/node.go", "\treturn n\n", quickStart + "\nreturn n\n"})
 
+	const run = "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10"
 	for _, fault := range []string{"kill leader signal=KILL", "kill leader signal=TERM", "leave leader"} {
 		e2e.WriteFiles(t, dir, map[string]string{"faults.txt": "at 1s " + fault + " for 40s\nend 45s\n"})
-		wantSaid(t, dir, "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10", verdict.ExitPass, "")
+		wantSaid(t, dir, run, verdict.ExitUnknown, "the first failover took")
+		wantSaid(t, dir, run+" --election 12s", verdict.ExitPass, "")
 	}
 
 	e2e.WriteFiles(t, dir, map[string]string{"faults.txt": "at 1s kill all for 1s\nend 45s\n"})
-	run := "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10"
 	wantSaid(t, dir, run, verdict.ExitUnknown, "election:")
 	wantSaid(t, dir, run+" --election 12s", verdict.ExitPass, "")
 }

@@ -71,7 +71,7 @@ func TestAStoreWithSlowElectionsPassesAndOnlyAFailoverRaisesItsBound(t *testing.
 	t.Parallel()
 
 	for scenario, hasFailover := range map[string]bool{"stale-node": false, "full-restart": false, "deposed-leader": true} {
-		r, output := scenarioResult(t, storeWithClassicBugs, scenario, "--node-args", "-election 6s -heartbeat 1s")
+		r, output := scenarioResult(t, storeWithClassicBugs, scenario, "--node-args", "-election 4s -heartbeat 1s")
 		if r.Verdict != chaos.Pass || strings.Contains(output, "warning an election took") != hasFailover {
 			t.Errorf("%s, seed 1:\n%s", scenario, output)
 		}
