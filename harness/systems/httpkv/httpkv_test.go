@@ -240,7 +240,7 @@ func TestAWrongPlaceholderIsAnErrorBeforeAnyNodeStarts(t *testing.T) {
 		`unknown placeholder {url}`:     {Peer: "{url}"},
 		`did you mean {key}?`:           {KeyPath: "/kv/{keys}"},
 		`KeyPath "/kv" has no {key}`:    {KeyPath: "/kv"},
-		`"DIR={dir}" contains the`:           {Env: []string{"DIR={dir}"}},
+		`"DIR={dir}" contains the`:      {Env: []string{"DIR={dir}"}},
 		`no argument contains {listen}`: {Args: []string{"--listen=127.0.0.1:0", "--data={data}"}},
 		``:                              {Args: []string{`--json={"a":{"b":1}}`, "{}", "{name}{port}"}, KeyPath: "/v1/{key}"},
 	} {

@@ -19,7 +19,7 @@ var tours = []Scenario{
 			end 14s`},
 	{Name: "many-cuts", Subject: "network", tour: true,
 		Does: "the leader is isolated, paused, replaced and partitioned one way, and connections break mid-message",
-		load: bursts, lines: `
+		load: burstsWithReaders, lines: `
 			at 300ms partition leader for 2s
 			at 3s pause leader for 1.2s
 			at 5s transfer leader for 300ms
@@ -132,3 +132,7 @@ var tours = []Scenario{
 
 // bursts has few keys, so that the clients meet, and saves its operations for the moments around the faults.
 var bursts = schedule.Load{Clients: 15, Keys: 4, Rate: 200, Calm: 60, AtLeader: 3}
+
+// burstsWithReaders adds a client per node that only reads. Otherwise every client of a paused leader may be waiting for a write, and
+// the run would not test its reads.
+var burstsWithReaders = schedule.Load{Clients: 18, Keys: 4, Rate: 240, Calm: 72, AtLeader: 3, Readers: 3}

@@ -17,7 +17,6 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
-	"raftlab/internal/testenv"
 )
 
 // The runs in testdata/saved pin the judge: one for each classic bug, and one on each side of each excuse. write.sh there writes them.
@@ -106,7 +105,6 @@ func savedRecord(t *testing.T, name string, changes ...func(*Record)) Record {
 }
 
 func TestTheSavedRunsKeepTheirChecks(t *testing.T) {
-	testenv.Long(t)
 	expected := expectedChecks(t)
 	archives, _ := filepath.Glob(filepath.Join(savedRuns, "*.tar.gz")) // the pattern is valid
 	if len(archives) == 0 || len(archives) != len(expected) {

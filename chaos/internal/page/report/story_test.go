@@ -116,9 +116,9 @@ func TestTheFirstScreenSaysWhetherWritesWereLostAndQuotesErrors(t *testing.T) {
 	refused := put("v2")
 	refused.Outcome, refused.Error = linearizability.Failed, "disk is full"
 	for want, ops := range map[string][]linearizability.Operation{
-		"<dt>lost writes</dt><dd>Yes.":                {put("v1"), put("v2"), read("v1", harness.FinalReads)},
-		"<dt>lost writes</dt><dd>None found":          {put("v1"), put("v2"), read("v1", ""), read("v2", harness.FinalReads)},
-		"<dt>lost writes</dt><dd>Inconclusive":        {put("v1"), put("v2"), read("v1", "")},
+		"<dt>lost writes</dt><dd>Yes.":            {put("v1"), put("v2"), read("v1", harness.FinalReads)},
+		"<dt>lost writes</dt><dd>None found":      {put("v1"), put("v2"), read("v1", ""), read("v2", harness.FinalReads)},
+		"<dt>lost writes</dt><dd>Inconclusive":    {put("v1"), put("v2"), read("v1", "")},
 		"with error &#34;disk is full&#34;.</dd>": {put("v1"), refused, read("v2", "")},
 	} {
 		m := newMaker()
