@@ -38,7 +38,7 @@ func TestThePageNamesAnEarlierViolationOfAnotherCheck(t *testing.T) {
 	fell := linearizability.Explanation{Sentence: "n2 went from term 2 to 1"}
 	r.Moments = []verdict.Moment{{Check: string(monitoring.TermMonotonic), At: second, Explanation: fell}}
 	r.Checks = append(r.Checks, verdict.Check{Name: r.Moments[0].Check, Verdict: verdict.Fail})
-	contains(t, rendered(t, r), "At 1.000 s: A node's term decreased. n2 went from term 2 to 1.")
+	contains(t, rendered(t, r), "At 1.000 s: A node&#39;s term decreased. n2 went from term 2 to 1.")
 }
 
 func TestThePageAboutASecondKindOfErrorIsNotAboutTheFirst(t *testing.T) {
