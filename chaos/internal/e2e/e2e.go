@@ -39,7 +39,7 @@ func Main(m *testing.M) {
 	}
 	defer os.RemoveAll(binaries)
 
-	err = cmp.Or(build("raftlab", "raftlab/chaos/cmd/raftlab"), build("raftd-lab", launch.RaftdPackage, "-tags", "lab"))
+	err = cmp.Or(build("raftlab", "raftlab/chaos/cmd/raftlab"), build("raftd-lab", "raftlab/node/cmd/raftd", "-tags", "lab"))
 	if err != nil {
 		log.Panic(err)
 	}
