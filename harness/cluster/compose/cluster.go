@@ -115,6 +115,7 @@ type Cluster struct {
 
 	listener containers.Listener         // the system, if it wants to see the connections of the copy of an application
 	closeTap func(context.Context) error // nil without a tap
+	blocked  func(context.Context) error // asks the guard of the host; nil without one
 }
 
 var (
@@ -186,7 +187,14 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		err = cmp.Or(c.BeginLogs(ctx), docker.Record(ctx, nodes))
 	}
 	if err != nil {
+		if blocked := c.checkHost(ctx); errors.Is(blocked, control.ErrOption) { // the likely cause
+			err = blocked
+		}
 		return nil, errors.Join(err, c.keepLogs(ctx, o), c.Close(ctx))
+	}
+
+	if watcher, ok := harness.Capability[hostWatcher](system); ok {
+		watcher.WatchHost(func() error { return c.checkHost(ctx) })
 	}
 	c.ready = true
 	return c, nil
@@ -316,6 +324,10 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		if c.closeTap, err = docker.StartTap(ctx, nodes, c.listener); err != nil {
 			c.listener.Tapped(nil, err)
 		}
+	}
+
+	if err := c.guardHost(ctx, private, nodes); err != nil {
+		return err
 	}
 
 	c.ran = true

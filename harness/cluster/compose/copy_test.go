@@ -38,6 +38,25 @@ func startCopy(t *testing.T, dir string) *Cluster {
 	return c
 }
 
+// removeImagesLater removes the images that a copy builds for some services. Call it before startCopy.
+func removeImagesLater(t *testing.T, dir string, services ...string) {
+	t.Helper()
+	project, err := open(t.Context(), Options{File: dir, Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	original, err := project.resolve(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() {
+		for _, name := range services {
+			docker.RemoveImage(context.Background(), projectcopy.Image(original.Project, original.AllServices()[name]))
+		}
+	})
+}
+
 func TestACopyByComposeIsTheProject(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
@@ -58,15 +77,7 @@ networks: {front: {}, back: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7
 	}
 	must(t, os.Chmod(filepath.Join(dir, "check.sh"), 0o755), os.Mkdir(filepath.Join(dir, "tests"), 0o755),
 		os.Symlink("../check.sh", filepath.Join(dir, "tests", "link.sh")))
-	project, err := open(t.Context(), Options{File: dir, Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
-	must(t, err)
-	original, err := project.resolve(t.Context())
-	must(t, err)
-	t.Cleanup(func() {
-		for _, name := range []string{"api", "base"} {
-			docker.RemoveImage(context.Background(), projectcopy.Image(original.Project, original.AllServices()[name]))
-		}
-	})
+	removeImagesLater(t, dir, "api", "base")
 	c := startCopy(t, dir)
 	ctx, inside := kvdtest.Deadline(t, 5*time.Minute), c.Inside()
 	runs := func(t *testing.T, program string) {

@@ -68,11 +68,13 @@ func (in *inside) createTwin(ctx context.Context, name string, found container.I
 		networks = []string{"none"}
 	}
 
+	labels := twinLabels(c)
+	labels[labelBeside] = found.Config.Labels[composeService]
 	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name: c.objectName(fmt.Sprintf("%s-load-%d", name, in.twins.Add(1))),
 		Config: &container.Config{Image: found.Image, Env: found.Config.Env, User: found.Config.User, WorkingDir: found.Config.WorkingDir,
 			Entrypoint: []string{defaultAgentPath}, Cmd: []string{"wait"}, StopSignal: "SIGKILL",
-			Labels: twinLabels(c), Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
+			Labels: labels, Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(networks[0]), VolumesFrom: []string{found.ID},
 			ExtraHosts: connected.HostConfig.ExtraHosts, DNS: connected.HostConfig.DNS, DNSSearch: connected.HostConfig.DNSSearch},
 	})

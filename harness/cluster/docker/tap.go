@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/backend/tapwire"
 )
@@ -50,17 +51,26 @@ func (c *Containers) startTap(ctx context.Context, project string, l containers.
 		return nil, err
 	}
 
-	// An engine with userns-remap refuses the network of the host to a container with a user namespace.
-	id, err := c.startAgent(ctx, c.objectName("tap"), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{NetworkMode: "host",
-		UsernsMode: "host", CapDrop: []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
+	id, err := c.startHostAgent(ctx, "tap", "agent")
 	if err != nil {
-		return nil, fmt.Errorf("Docker failed to start an agent on the host network: %w", err)
+		return nil, err
 	}
 	_, attached, err := c.engine.openStream(ctx, "0:0", id, slices.Concat([]string{c.agentPath, "tap"}, bridges))
 	if err != nil {
-		return nil, fmt.Errorf("Docker failed to start the agent's tap command: %w", err)
+		return nil, fmt.Errorf("failed to start the agent's tap command: %w", err)
 	}
 	return tapwire.Start(ctx, attached, l)
+}
+
+// startHostAgent starts an idle agent in the network namespace of the Docker host.
+func (c *Containers) startHostAgent(ctx context.Context, name, role string) (id string, err error) {
+	// An engine with userns-remap refuses the network of the host to a container with a user namespace.
+	id, err = c.startAgent(ctx, c.objectName(name), c.labels(role, ""), []string{"wait"}, &container.HostConfig{NetworkMode: "host",
+		UsernsMode: "host", CapDrop: []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
+	if err != nil {
+		return "", fmt.Errorf("failed to start an agent on the host network: %w", err)
+	}
+	return id, nil
 }
 
 // bridges returns the names of the devices of the networks that compose has created for a project. The engine names a bridge after the id
@@ -68,17 +78,17 @@ func (c *Containers) startTap(ctx context.Context, project string, l containers.
 func (e *engine) bridges(ctx context.Context, project string) (names []string, err error) {
 	list, err := e.api.NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("label", composeProject+"="+project)})
 	if err != nil {
-		return nil, fmt.Errorf("Docker failed to list the networks: %w", err)
+		return nil, fmt.Errorf("failed to list the networks: %w", err)
 	}
 
 	for _, n := range list.Items {
 		if n.Driver != "bridge" {
-			return nil, fmt.Errorf("the network %s has the driver %s, but the lab can only watch a bridge", n.Name, n.Driver)
+			return nil, fmt.Errorf("the network %s has the driver %s, but the lab can only watch a bridge: %w", n.Name, n.Driver, harness.ErrUnsupported)
 		}
 		names = append(names, cmp.Or(n.Options["com.docker.network.bridge.name"], fmt.Sprintf("br-%.12s", n.ID)))
 	}
 	if len(names) == 0 {
-		return nil, errors.New("the project has no network of its own")
+		return nil, fmt.Errorf("the project has no network of its own: %w", harness.ErrUnsupported)
 	}
 	slices.Sort(names)
 	return names, nil

@@ -173,8 +173,14 @@ func (s *System) endWorkers() {
 }
 
 // Err returns nil if the program has given a valid answer before any call of Options.Broken, and otherwise an error that describes the last
-// failure.
+// failure. An error of the system that starts the nodes comes first.
 func (s *System) Err() error {
+	if base, ok := harness.Capability[interface{ Err() error }](s.System); ok {
+		if err := base.Err(); err != nil {
+			return err
+		}
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broke != nil && s.answered { // too late, because Broken has ended the run

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/xraftlab"
 	"raftlab/internal/sets"
 )
@@ -42,7 +45,7 @@ func RefuseHostAccess(project *types.Project, keepsPorts bool) error {
 	var example string
 	for _, name := range project.ServiceNames() {
 		config := project.Services[name]
-		if slices.Contains(allowedServices(project), name) {
+		if slices.Contains(AllowedServices(project), name) {
 			continue
 		}
 
@@ -66,9 +69,51 @@ func RefuseHostAccess(project *types.Project, keepsPorts bool) error {
 		return nil
 	}
 
-	line := xraftlab.HostAccess + ": " + strings.Join(append(allowedServices(project), refused...), ",")
-	return fmt.Errorf("%s, so the test could change your own data; make that server a service of the project, "+
-		"or, if the copy may use it, write this into x-raftlab: %s", example, line)
+	return hostRefusal(project, example+", so the test could change your own data", refused)
+}
+
+func hostRefusal(project *types.Project, why string, services []string) error {
+	line := xraftlab.HostAccess + ": " + strings.Join(append(AllowedServices(project), services...), ",")
+	return fmt.Errorf("%s; make that server a service of the project or, if the copy may use it, add this to x-raftlab: %s", why, line)
+}
+
+// HostGuard returns the packet filter for what RefuseHostAccess cannot see, such as a LAN name or an address in a file.
+func HostGuard(project *types.Project, keepsPorts bool) (guard containers.HostGuard) {
+	for _, text := range slices.Concat(gateways, ownAddresses(project)) {
+		if address, err := netip.ParseAddr(text); err == nil {
+			guard.Hosts = append(guard.Hosts, address)
+		}
+	}
+
+	for _, text := range publishedPorts(project) {
+		if port, err := strconv.ParseUint(text, 10, 16); err == nil && keepsPorts {
+			guard.Ports = append(guard.Ports, uint16(port))
+		}
+	}
+	return guard
+}
+
+// RefuseBlocked returns an error if the HostGuard has blocked a service, because the copy then does not behave like the project. The name
+// of a service may be empty.
+func RefuseBlocked(project *types.Project, destinations map[string]netip.AddrPort) error {
+	var attempts, services []string
+	for _, name := range slices.Sorted(maps.Keys(destinations)) {
+		attempts = append(attempts, fmt.Sprintf("%s to %v", cmp.Or(name, "a container"), destinations[name]))
+		services = append(services, cmp.Or(name, "SERVICE"))
+	}
+	if len(attempts) == 0 {
+		return nil
+	}
+	return hostRefusal(project, "the lab blocked a connection to your machine (from "+strings.Join(attempts, ", from ")+") to protect your data", services)
+}
+
+func publishedPorts(project *types.Project) (published []string) {
+	for _, config := range project.AllServices() {
+		for _, port := range config.Ports {
+			published = append(published, port.Published)
+		}
+	}
+	return published
 }
 
 // aliasesOf returns the names that extra_hosts gives to some addresses.
@@ -83,13 +128,7 @@ func aliasesOf(addresses []string, config types.ServiceConfig) (names []string) 
 
 // hostsWithForeignPort returns the hosts that a text names with a port which no service publishes.
 func hostsWithForeignPort(project *types.Project, text string) (hosts []string) {
-	var published []string
-	for _, config := range project.AllServices() {
-		for _, port := range config.Ports {
-			published = append(published, port.Published)
-		}
-	}
-
+	published := publishedPorts(project)
 	for _, match := range hostAndPort.FindAllStringSubmatch(text, -1) {
 		if !slices.Contains(published, match[2]) {
 			hosts = append(hosts, match[1])
@@ -101,7 +140,7 @@ func hostsWithForeignPort(project *types.Project, text string) (hosts []string) 
 // HiddenHosts returns the names of the host that must not resolve to it in the copy of a service. Its image or its files may contain
 // them, where RefuseHostAccess cannot look. A name to which the project gives its own meaning is none of them.
 func HiddenHosts(project *types.Project, config types.ServiceConfig) []string {
-	if slices.Contains(allowedServices(project), config.Name) {
+	if slices.Contains(AllowedServices(project), config.Name) {
 		return nil
 	}
 
@@ -116,8 +155,8 @@ func HiddenHosts(project *types.Project, config types.ServiceConfig) []string {
 	return sets.Except(hostNames, taken)
 }
 
-// allowedServices reads the field of x-raftlab, which is a list or a text with commas.
-func allowedServices(project *types.Project) []string {
+// AllowedServices returns the services that may reach the host. Their field of x-raftlab is a list or a text with commas.
+func AllowedServices(project *types.Project) []string {
 	section, _ := project.Extensions["x-raftlab"].(map[string]any)
 	value, isSet := section[xraftlab.HostAccess]
 	if !isSet || value == nil {
@@ -126,7 +165,7 @@ func allowedServices(project *types.Project) []string {
 	return strings.FieldsFunc(fmt.Sprint(value), func(r rune) bool { return strings.ContainsRune("[], ", r) })
 }
 
-// ownAddresses returns the IPv4 addresses of this machine. It leaves out loopback, which is the container itself, and the gateways of
+// ownAddresses returns the addresses of this machine. It leaves out loopback, which is the container itself, and the gateways of
 // the project's own subnets.
 func ownAddresses(project *types.Project) (own []string) {
 	isOfProject := func(ip net.IP) bool {
@@ -144,7 +183,7 @@ func ownAddresses(project *types.Project) (own []string) {
 	addresses, _ := net.InterfaceAddrs() // the usual gateways remain
 	for _, address := range addresses {
 		n, ok := address.(*net.IPNet)
-		if ok && n.IP.To4() != nil && !n.IP.IsLoopback() && !isOfProject(n.IP) {
+		if ok && !n.IP.IsLoopback() && !isOfProject(n.IP) {
 			own = append(own, n.IP.String())
 		}
 	}

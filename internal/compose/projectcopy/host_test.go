@@ -23,7 +23,7 @@ func TestAServiceThatNamesTheHostIsRefusedWithTheLineThatAllowsIt(t *testing.T) 
 		files := map[string]string{"compose.yaml": text, "api.env": "QUEUE=host.containers.internal"}
 
 		refusal := fmt.Sprint(RefuseHostAccess(load(t, files), false))
-		_, line, _ := strings.Cut(refusal, "write this into x-raftlab: ")
+		_, line, _ := strings.Cut(refusal, "add this to x-raftlab: ")
 		if !strings.Contains(refusal, want) || line != "host-access: api" || strings.Contains(refusal, "secret") {
 			t.Errorf("%s: got %s", fields, refusal)
 		}
