@@ -1,9 +1,11 @@
 package httpkv
 
 import (
+	"cmp"
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 
@@ -12,7 +14,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// doubts collects the 2xx replies that the description does not cover, and whose meaning could change the verdict. Some come only under
+// doubts collects the replies that the description does not cover, and whose meaning could change the verdict. Some come only under
 // faults, where no trial sees them. The run then ends with the line to add, and without a verdict.
 type doubts struct {
 	mu    sync.Mutex
@@ -21,41 +23,29 @@ type doubts struct {
 	marksReads   bool                // an item of Confirmed has matched a read of a written value
 	goodReads    map[string][]string // by the shape of undeclared reads of written values: their numbers, with "" for those that vary
 	strangeReads map[string]reply    // the other undeclared reads, by their shape and their numbers
-	refusal      *reply              // an undeclared 2xx to a write
 
-	writes   map[linearizability.Kind]*tally
-	hasValue map[string]bool // by key, according to the latest read or confirmed delete
+	strangeWrite *exchange // the first write with an undeclared 2xx; the checker could not find its loss
+	maybeMissing *reply    // an undeclared error of a get that may mean that the key is gone
+
+	// The trial is in no history, so its read of a value that nobody wrote must not pass, unless the checker gets such a read too.
+	trialRead     *exchange
+	readUnwritten bool
 
 	// tasks has an item for each undeclared 2xx, by the request of the task. It is nil once a 2xx to that request was declared.
 	tasks map[string][]string
 }
 
-// tally counts the writes of one kind that take effect after an undeclared 2xx. The checker cannot find the loss of such a write.
-type tally struct {
-	confirmed, applied int
-	appliedReply       reply
-
-	// These are about the writes since the last confirmed one.
-	unconfirmed   map[effect]reply
-	appliedInARow int
-}
-
-// effect is a key with the hash of its value, which is empty after a delete.
-type effect struct {
-	key   string
-	value uint64
-}
-
-const (
-	// appliedMax is the number of writes in a row that may take effect after an undeclared 2xx. A few are timeouts around an election.
-	appliedMax = 10
-	// keptMax bounds each set of replies.
-	keptMax = 1000
-)
+// keptMax bounds each set of replies.
+const keptMax = 1000
 
 var valueSeed = maphash.MakeSeed()
 
 func hashOf(value string) uint64 { return maphash.String(valueSeed, value) }
+
+func (s *System) hasWritten(value string) bool {
+	_, isWritten := s.written.Load(hashOf(value))
+	return isWritten
+}
 
 func keep[K comparable, V any](set *map[K]V, key K, value V) {
 	if *set == nil {
@@ -81,66 +71,37 @@ func (d *doubts) raised() error {
 	return d.first
 }
 
-func (in *interpreter) noteWrite(op linearizability.Operation, it item, got reply) {
+// noteUndeclared notes a reply that matches no item, and that is not a read.
+func (in *interpreter) noteUndeclared(op linearizability.Operation, got reply) {
 	d := &in.doubts
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if d.writes[op.Kind] == nil {
-		keep(&d.writes, op.Kind, &tally{})
-	}
-	t := d.writes[op.Kind]
-	isDelete := op.Kind == linearizability.Delete
-
-	switch {
-	case it.meaning == confirmed:
-		t.confirmed++
-		t.unconfirmed = nil
-		t.appliedInARow = 0
-		if isDelete {
-			delete(d.hasValue, op.Key)
-		}
-	case it.meaning == undeclared && got.status < 300:
-		d.refusal = &got
-		if !isDelete || d.hasValue[op.Key] {
-			keep(&t.unconfirmed, effect{op.Key, hashOf(op.Value)}, got)
-		}
+	switch isRead := op.Kind == linearizability.Get; {
+	case isRead && in.mayMeanMissing(got.status):
+		d.maybeMissing = &got
+	case !isRead && got.status < 300:
+		d.strangeWrite = cmp.Or(d.strangeWrite, &exchange{op: op, reply: &got})
 	}
 }
 
-// noteEffect notes what a get has found. The value of a missing key is empty.
-func (in *interpreter) noteEffect(key, value string) {
-	d := &in.doubts
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	keep(&d.hasValue, key, value != "")
-	found := effect{key, hashOf(value)}
-	for _, kind := range slices.Sorted(maps.Keys(d.writes)) {
-		t := d.writes[kind]
-		got, isOpen := t.unconfirmed[found]
-		if !isOpen {
-			continue
-		}
-
-		delete(t.unconfirmed, found)
-		t.applied++
-		t.appliedInARow++
-		t.appliedReply = got
-		// If the reply to a success has changed its form, as it may after a failover, the run would look like a stall.
-		if t.appliedInARow >= appliedMax && d.first == nil {
-			d.first = in.askAboutWrites(kind, got)
-		}
+// mayMeanMissing reports whether HTTP or the description uses a status for a missing key. An item with exceptions has settled its status.
+func (in *interpreter) mayMeanMissing(status int) bool {
+	i := slices.IndexFunc(in.items, func(it item) bool { return it.meaning == missing && it.status == status && it.appliesTo("get") })
+	if i >= 0 {
+		return len(in.items[i].lacks) == 0
 	}
+	return status == http.StatusNotFound || status == http.StatusGone
 }
 
 // noteRead notes a 2xx to a get. `it` is an item of Confirmed, or the zero item.
 func (in *interpreter) noteRead(it item, got reply, raw, value string) {
-	_, isWritten := in.store.written.Load(hashOf(value))
+	isWritten := in.store.hasWritten(value)
 	d := &in.doubts
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	d.readUnwritten = d.readUnwritten || !isWritten
 	if it.meaning == confirmed {
 		d.marksReads = d.marksReads || isWritten
 		return
@@ -190,9 +151,13 @@ func (in *interpreter) checkEnd() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	if d.strangeWrite != nil {
+		return in.askAboutWrite(*d.strangeWrite, nil)
+	}
+
 	// A value that nobody wrote is a violation, unless the reply is unlike any good read, or the store is known to refuse in such a reply.
 	isRefusal := func(it item) bool { return it.status < 300 && it.meaning.in("get") == notExecuted }
-	refusesLikeRead := in.valuePath == "" && slices.ContainsFunc(in.items, isRefusal) || d.refusal != nil && in.isLikeGoodRead(*d.refusal)
+	refusesLikeRead := in.valuePath == "" && slices.ContainsFunc(in.items, isRefusal)
 	for _, form := range slices.Sorted(maps.Keys(d.strangeReads)) {
 		got := d.strangeReads[form]
 		if d.marksReads || refusesLikeRead || !in.isLikeGoodRead(got) {
@@ -200,11 +165,12 @@ func (in *interpreter) checkEnd() error {
 		}
 	}
 
-	for _, kind := range slices.Sorted(maps.Keys(d.writes)) {
-		t := d.writes[kind]
-		if t.applied >= max(appliedMax, t.confirmed) {
-			return in.askAboutWrites(kind, t.appliedReply)
-		}
+	switch {
+	case d.maybeMissing != nil:
+		return in.ask("get", *d.maybeMissing, "this undeclared reply to a get may hide a lost key", missing, notExecuted)
+	case d.trialRead != nil && !d.readUnwritten:
+		return in.store.wrong("get", "before the run, a get returned a value that nobody wrote, so the store has a bug, "+
+			"unless this is a refusal that belongs in not-executed · %s", d.trialRead)
 	}
 
 	// No effect shows whether the store had committed a change when it replied. Many reply as soon as they begin it.
@@ -218,8 +184,16 @@ func (in *interpreter) checkEnd() error {
 		in.store.lineWith(confirmed, items...), in.store.lineWith(unknown, items...))
 }
 
-func (in *interpreter) askAboutWrites(kind linearizability.Kind, got reply) error {
-	return in.ask(string(kind), got, fmt.Sprintf("a %s takes effect, but its reply is not declared", kind), confirmed, unknown)
+// askAboutWrite returns the error for an undeclared 2xx. No effect settles it: a write that has none was either refused or lost.
+func (in *interpreter) askAboutWrite(write exchange, nodes []string) error {
+	pattern := write.reply.loosePattern(nodes)
+	text := fmt.Sprintf("a %s got an undeclared 2xx, which may hide a lost write: %s · if the write is committed, write %s · "+
+		"if it never takes effect, write %s · if it may or may not, write %s", write.op.Kind, write.reply,
+		in.store.lineWith(confirmed, string(write.op.Kind)+" "+pattern), in.store.lineWith(notExecuted, pattern), in.store.lineWith(unknown, pattern))
+	if write.op.Kind == linearizability.CAS {
+		text += fmt.Sprintf(" · if the key held another value, write %s", in.store.lineWith(mismatch, pattern))
+	}
+	return in.store.wrong(string(confirmed), "%s", text)
 }
 
 // ask returns the error for a reply that may have either of two meanings.

@@ -32,7 +32,7 @@ type Replies struct {
 	Mismatch []string
 	// NotExecuted means that the request has had no effect, and never will. A write follows only a redirect that is listed here.
 	NotExecuted []string
-	// Unknown means that a write may or may not take effect. It is needed only for a 2xx that the adapter would otherwise ask about.
+	// Unknown means that a write may or may not take effect. It is needed only for a 2xx.
 	Unknown []string
 
 	Base64 bool // the reply to a get has its value in standard Base64
@@ -196,12 +196,10 @@ func (in *interpreter) result(op linearizability.Operation, got reply) (_ linear
 
 	isRead := op.Kind == linearizability.Get
 	if isRead && (it.meaning == confirmed || it.meaning == undeclared && got.isSuccess()) {
-		return in.read(op.Key, it, got)
+		return in.read(it, got)
 	}
-	if !isRead {
-		in.noteWrite(op, it, got)
-	} else if it.meaning == missing {
-		in.noteEffect(op.Key, "")
+	if it.meaning == undeclared {
+		in.noteUndeclared(op, got)
 	}
 
 	switch it.meaning.in(operation) {
@@ -216,12 +214,9 @@ func (in *interpreter) result(op linearizability.Operation, got reply) (_ linear
 }
 
 // read is result for a get with a 2xx that is neither missing nor a declared refusal. Whatever value it has goes to the checker.
-func (in *interpreter) read(key string, it item, got reply) (_ linearizability.Result, line string) {
+func (in *interpreter) read(it item, got reply) (_ linearizability.Result, line string) {
 	raw, value := in.valueIn(got)
 	in.noteRead(it, got, raw, value)
-	if value != "" {
-		in.noteEffect(key, value)
-	}
 
 	line = "get: " + in.store.Requests[linearizability.Get]
 	if in.valuePath != "" {

@@ -9,13 +9,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
@@ -51,7 +55,7 @@ var styles = map[string]style{
 	"404 for a needless delete":      {notDeleted: "404 no key"},
 	"the commit index and the term":  {created: `200 {"ok":true,"commit":{index},"term":{term}}`},
 	"a leader without a digit":       {created: `200 {"ok":true,"leader":"{leader}"}`},
-	"a name that a failover changes": {created: "200 stored by {leader}", asks: "a put takes effect, but its reply is not declared"},
+	"a name that a failover changes": {created: "200 stored by {leader}", asks: "a put got an undeclared 2xx"},
 	"the same with a bare status":    {created: "200 stored by {leader}", declared: status200()},
 	"only an index":                  {created: "200 {index}", refused: "forward", timeout: "200 -1", timeoutGet: "504", asks: "the lab can't derive a pattern"},
 	"202":                            {created: "202", asks: "the lab can't derive a pattern"},
@@ -83,7 +87,7 @@ var styles = map[string]style{
 	},
 	"a status in words":             {created: `200 {"status":"ok"}`, found: `200 {"value":"{value}"}`, refused: `200 {"status":"not_leader"}`},
 	"a refusal in place of a value": {created: "200 OK", refused: "200 ask n1"},
-	"the same only under faults":    {created: "200 OK", refused: "forward", timeout: "200 timeout", asks: "unless it is a refusal"},
+	"the same only under faults":    {created: "200 OK", refused: "forward", timeout: "200 timeout"},
 	"an error beside an empty value": {
 		found: `200 {"value":"{value}"}`, timeoutGet: `200 {"value":"","error":"timeout"}`, asks: "unless it is a refusal",
 	},
@@ -197,8 +201,26 @@ func initialised(ctx context.Context, declared httpkv.Replies, c twoNodes) (*htt
 	return nil, errors.New("one correction was not enough")
 }
 
-// verdictOf takes a store through init, a calm phase, a failover with timeouts, and a phase with a bug. It returns PASS, FAIL or the error.
-func verdictOf(t *testing.T, st style, bug string) string {
+// unknownLine matches the last item of the line that the lab offers for a 2xx whose write may or may not take effect.
+var unknownLine = regexp.MustCompile(`if it may or may not, write unknown: (?:\[.*, )?'([^']*)'`)
+
+// verdictOf is firstVerdictOf for a user who answers each question about a refusal or a timeout with the line that the lab prints.
+func verdictOf(t *testing.T, st style, bug string) (got string) {
+	for range 3 {
+		got = firstVerdictOf(t, st, bug)
+		offered := unknownLine.FindStringSubmatch(got)
+		isQuoted := func(reply string) bool { return reply != "" && strings.Contains(got, "status "+reply+" ·") }
+		if offered == nil || !isQuoted(st.refused) && !isQuoted(st.timeout) {
+			break
+		}
+		st.declared.Unknown = append(slices.Clip(st.declared.Unknown), offered[1])
+	}
+	return got
+}
+
+// firstVerdictOf takes a store through init, a calm phase, a failover with timeouts, and a phase with a bug. It returns PASS, FAIL or the
+// error.
+func firstVerdictOf(t *testing.T, st style, bug string) string {
 	s := &styledStore{style: st, data: map[string]string{}, term: 1}
 	c := twoNodes{endpoints: map[string]string{"n1": listen(t, s.node(true)), "n2": listen(t, s.node(false))}}
 	store, err := initialised(t.Context(), st.declared, c)
@@ -250,12 +272,15 @@ func verdictOf(t *testing.T, st style, bug string) string {
 }
 
 func TestNoCorrectStoreFailsAndNoBrokenStorePassesInAnyStyleOfReplies(t *testing.T) {
+	testenv.Long(t)
+
 	var all sync.WaitGroup // some trials wait for an effect that never comes
 	for name, st := range styles {
 		for _, bug := range []string{"", "lost write", "empty value", "damaged value"} {
 			all.Go(func() {
 				got := verdictOf(t, st, bug)
-				mayBeRefusal := bug == "damaged value" && st.found == "" && strings.HasPrefix(st.refused, "200") && strings.Contains(got, "unless it is a refusal")
+				refusesWith200 := strings.HasPrefix(st.refused, "200") || strings.HasPrefix(st.timeout, "200")
+				mayBeRefusal := bug == "damaged value" && st.found == "" && refusesWith200 && strings.Contains(got, "unless it is a refusal")
 				want := cmp.Or(st.asks, map[bool]string{true: "PASS", false: "FAIL"}[bug == ""])
 				if !strings.Contains(got, want) && !mayBeRefusal {
 					t.Errorf("%s, with the bug %q: got %s; want %s", name, bug, got, want)
@@ -277,47 +302,91 @@ func TestARunAsksForTheLineThatInitWouldWrite(t *testing.T) {
 	}
 }
 
-func TestARunWhosePutsAreMostlyUndeclaredDoesNotPass(t *testing.T) {
+func TestOneUndeclared2xxToAWriteKeepsARunFromPassing(t *testing.T) {
+	for _, kind := range []linearizability.Kind{linearizability.Put, linearizability.CAS, linearizability.Delete} {
+		store := described()
+		send(t, store, operation(linearizability.Put), replying("204"))
+		send(t, store, operation(kind), replying("200 maybe"))
+
+		if err := store.Err(); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("confirmed: '%s 200 =maybe'", kind)) {
+			t.Errorf("after a %s, got the error %v", kind, err)
+		}
+	}
+}
+
+func TestDeclaredRepliesAndErrorsOfWritesRaiseNoQuestionInALongRun(t *testing.T) {
 	store := described()
-	for i := range 15 {
-		put := linearizability.Operation{Kind: linearizability.Put, Key: "k", Value: fmt.Sprint("c1-", i)}
-		send(t, store, put, replying([]string{"201", "200 updated", "200 updated"}[i%3]))
-		send(t, store, operation(linearizability.Get), replying("200 "+put.Value))
+	store.Replies.Unknown = []string{"200 =maybe"}
+	for _, line := range []string{"204", "200 maybe", "500 oops", "503 busy"} {
+		node := listen(t, replying(line))
+		for range 50 {
+			store.DoAt(t.Context(), node, operation(linearizability.Put), time.Minute)
+		}
 	}
 
-	if err := store.Err(); !strings.Contains(fmt.Sprint(err), "confirmed: 'put 200 =updated'") {
+	if err := store.Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnUndeclaredErrorOfAGetKeepsARunFromPassingOnlyIfItMayMeanAMissingKey(t *testing.T) {
+	for _, c := range []struct {
+		missing, reply string
+		asks           bool
+	}{
+		{"404 no key", "404 evicted", true},
+		{"404", "410 gone", true},
+		{"500 no key", "500 not found", true},
+		{"404 !no leader", "404 no leader", false},
+		{"404", "503 no leader", false},
+	} {
+		store := described()
+		store.Replies.Missing = []string{c.missing}
+		send(t, store, operation(linearizability.Get), replying(c.reply))
+
+		if err := store.Err(); strings.Contains(fmt.Sprint(err), "may hide a lost key") != c.asks {
+			t.Errorf("%+v: got the error %v", c, err)
+		}
+	}
+}
+
+// wrongOnce returns a store in which `wrong` answers the nth request with a method.
+func wrongOnce(t *testing.T, method string, n int64, wrong http.HandlerFunc) twoNodes {
+	var seen atomic.Int64
+	serve := inMemory()
+	node := listen(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == method && seen.Add(1) == n {
+			wrong(w, r)
+		} else {
+			serve(w, r)
+		}
+	})
+	return twoNodes{endpoints: map[string]string{"n1": node, "n2": node}}
+}
+
+func TestAWriteThatIsLostOnlyDuringTheTrialKeepsARunFromPassing(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	store := fitting()
+
+	store.Prove(t.Context(), wrongOnce(t, http.MethodPut, 3, replying("200")), time.Minute)
+	if err := store.Err(); !strings.Contains(fmt.Sprint(err), "a get does not return its value") {
 		t.Errorf("got the error %v", err)
 	}
 }
 
-func TestARunWhoseCASesOrDeletesTakeEffectUndeclaredDoesNotPass(t *testing.T) {
-	for _, kind := range []linearizability.Kind{linearizability.CAS, linearizability.Delete} {
-		for _, takesEffect := range []bool{true, false} {
-			store := described()
-			for i := range 100 {
-				put := linearizability.Operation{Kind: linearizability.Put, Key: "k", Value: fmt.Sprint("c1-", i)}
-				write := linearizability.Operation{Kind: kind, Key: "k"}
-				after := "404"
-				if kind == linearizability.CAS {
-					write.Value = fmt.Sprint("c2-", i)
-					after = "200 " + write.Value
-				}
-				if !takesEffect {
-					after = "200 " + put.Value
-				}
+func TestAValueThatNobodyWroteDuringTheTrialGoesUnreportedOnlyIfTheCheckerGetsOneToo(t *testing.T) {
+	damaged := replying(`200 {"value":"<nil>"}`)
+	store := fitting()
 
-				send(t, store, put, replying("204"))
-				send(t, store, operation(linearizability.Get), replying("200 "+put.Value))
-				send(t, store, write, replying("200 maybe"))
-				send(t, store, operation(linearizability.Get), replying(after))
-			}
+	isProven := store.Prove(t.Context(), wrongOnce(t, http.MethodGet, 3, damaged), time.Minute)
+	if err := store.Err(); !isProven || !strings.Contains(fmt.Sprint(err), "a value that nobody wrote") {
+		t.Errorf("proven: %t; got the error %v", isProven, err)
+	}
 
-			err := store.Err()
-			asks := strings.Contains(fmt.Sprint(err), fmt.Sprintf("confirmed: '%s 200 =maybe'", kind))
-			if asks != takesEffect || !takesEffect && err != nil {
-				t.Errorf("a %s that takes effect: %t; got the error %v", kind, takesEffect, err)
-			}
-		}
+	send(t, store, operation(linearizability.Get), damaged)
+	if err := store.Err(); err != nil {
+		t.Errorf("the error %v hides the verdict of the checker", err)
 	}
 }
 

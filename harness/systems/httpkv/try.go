@@ -55,7 +55,7 @@ func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Dur
 		case err == nil:
 		case ctx.Err() != nil || errors.Is(err, ErrNotServed) && isLate: // the run explains a cluster that serves nobody
 			return false
-		case isLate || errors.As(err, new(*Incomplete)):
+		case isLate || t.sawLoss || errors.As(err, new(*Incomplete)):
 			s.interpreter().doubts.raise(err)
 			return false
 		default:
@@ -85,6 +85,9 @@ type trial struct {
 	observed []observation
 	last     exchange
 
+	sawLoss   bool      // declared replies have contradicted each other, which a second pass must not undo
+	unwritten *exchange // a get of a value that nobody wrote
+
 	lacking Incomplete
 	notes   []string
 }
@@ -113,6 +116,10 @@ func (t *trial) run(ctx context.Context, steps ...func(context.Context) error) e
 	if t.read.reply != nil { // the clients now know what a good read looks like
 		t.store.interpreter().result(t.read.op, *t.read.reply)
 	}
+	d := &t.store.interpreter().doubts
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.trialRead = t.unwritten
 	t.store.proven.Store(true)
 	return nil
 }
@@ -159,6 +166,9 @@ func (t *trial) do(ctx context.Context, node string, op linearizability.Operatio
 	}
 	if e.Exchange != nil {
 		e.request = e.Exchange.Request
+	}
+	if e.Got != nil && !t.store.hasWritten(*e.Got) {
+		t.unwritten = &e
 	}
 	t.last = e
 	return e
@@ -248,6 +258,7 @@ func (t *trial) findWriter(ctx context.Context) error {
 		if t.mayLackLeader(t.read) {
 			return notServed(t.read)
 		}
+		t.sawLoss = t.put.isOK() && t.read.isOK()
 		return t.store.wrong("get", "no node returns the value that was just written: either one of these requests is wrong, "+
 			"or the store doesn't apply its writes (see the node logs) · %s · %s", t.put, t.read)
 	}
@@ -313,10 +324,6 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 		if m == confirmed && isUnlike && !t.tookEffect(ctx, put) {
 			return t.ambiguous(put, t.put, "a put that had no effect")
 		}
-		isOpen := m == undeclared && put.reply.status < 300 && len(t.lacking.Lines) == 0
-		if isOpen && t.get(ctx, t.put.node, put.op.Key).contains(put.op.Value) { // the node has forwarded it
-			return t.askAboutWrites(linearizability.Put, *put.reply)
-		}
 		if m != confirmed {
 			if err := t.tryRefusals(ctx, put); err != nil {
 				return err
@@ -330,9 +337,13 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 		status := put.reply.status
 		if m == undeclared && (status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect) {
 			t.learn(notExecuted, fmt.Sprint(status), put, false)
-		} else if m == undeclared {
+		} else if m == undeclared && (unsettled == nil || status < 300) {
 			unsettled = &put
 		}
+	}
+
+	if unsettled != nil && unsettled.reply.status < 300 && len(t.lacking.Lines) == 0 {
+		return t.askAboutWrite(*unsettled, t.nodes)
 	}
 
 	// No trial can show that a write will never take effect: a deposed leader may give the same reply for a write in its log.
