@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A client for raftlab, for a key-value store with an HTTP API. Adapt the settings below; `raftlab help client` explains them."""
+"""A raftlab client for a key-value store with an HTTP API. Edit the settings below; `raftlab help client` explains them."""
 
 SCHEME = 'http'  # or 'https', which accepts any certificate
-KEEP_CONNECTIONS = False  # True makes runs in virtual time cheaper; an idle connection must not block a node
+KEEP_CONNECTIONS = False  # True makes runs in virtual time faster; an idle connection must not block a node
 
 # A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write "" for a request that your store lacks.
 GET = 'GET /{key}'
@@ -16,11 +16,13 @@ HEADERS = ''  # of each request, one per line, such as 'X-Request-ID: {id}'
 STATUS_FIELDS = 'role, term'  # or with your names: 'role=state, term=raft.currentTerm, vote=votedFor'
 VALUE_FIELD = ''  # in the JSON reply to a get; '' takes the whole body
 
-# Regular expressions for the status code and the body of a reply, such as "503 no leader".
-CONFIRMED = r'^20[014]'  # the write is committed
-MISMATCH = r'^(404|409|412)|^200 .*"swapped": ?false'  # the cas found another value, or none
-NOT_EXECUTED = r'^(404|405|501)|no.(known.)?leader'  # the write will never take effect; this must not match a timeout
-NO_KEY = r'^404|key.?not.?found|no.?(such.?)?key'  # the key does not exist
+# What the replies mean: regular expressions for the status code and the body, such as "503 no leader". A reply means only what you declare
+# here. After any other reply to a write, the outcome is unknown; if it is a 2xx, the lab stops and asks.
+CONFIRMED = r'^20[014] ($|\{"status":"ok")'  # the write is committed
+MISMATCH = r'^412'  # the cas found another value
+NO_KEY = r'^404 ($|no such key|.*key_not_found)'  # the key does not exist
+NOT_EXECUTED = r'^(30[78] |(429|503) .*"definite":true)'  # the request will never take effect, so it may go to the node that the reply names
+UNKNOWN = r''  # the request may or may not take effect; only needed for a 2xx
 
 # The rest fits most stores.
 
@@ -35,10 +37,6 @@ import socket
 import time
 import types
 
-UNCERTAIN = r'^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)'  # whatever else the reply says
-NOT_LEADER = r"^421|(not|wrong).?(the.|a.)?leader"
-AT_LEADER = r'(not|wrong).?leader": ?false'  # a field that each reply has
-SAYS_NOTHING = r'(?i)"(ok|success)":\s*true|"(found|exists|\w+leader)":\s*false|"key":\s*"[^"]*"|"\w+":\s*(""|"ok"|null|0\b|\{)|[{},\s]'
 STATUS_FIELD = r"(role|vote|hash)=.*|(term|commit|last_index|snapshot|applied)=(-?\d+|None)?"
 ABSENT = object()
 ROLES = {"true": "leader", "false": "follower"}  # add yours if they are numbers
@@ -46,6 +44,10 @@ ROLES = {"true": "leader", "false": "follower"}  # add yours if they are numbers
 
 class NotExecuted(Exception):
     """The operation has had no effect, and never will."""
+
+
+class Undeclared(Exception):
+    """The settings don't say what a reply means, and the verdict could depend on it."""
 
 
 @functools.lru_cache
@@ -82,19 +84,17 @@ class Reply:
             value = value.get(part, ABSENT) if isinstance(value, dict) else ABSENT
         return value
 
-    def has_error(self):
-        """Some stores report an error with status 200."""
-        return self.matches(r'^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])')
-
-    def lacks_key(self):
-        """Is false for a reply such as "404 no leader"."""
-        words = Reply(0, {}, self.body)
-        return words.matches(NO_KEY) or self.matches(NO_KEY) and not words.matches(NOT_EXECUTED)
-
-    def is_from_follower(self):
-        to_other_host = not self.headers.get("location", "").startswith("/")
-        refuses = self.matches(NOT_LEADER) and not self.matches(AT_LEADER)
-        return self.status in (301, 302, 307, 308) and to_other_host or refuses
+    def meaning(self, **patterns):
+        """Returns the name of the setting that matches, or None. NOT_EXECUTED and UNKNOWN apply to every request."""
+        patterns.update(NOT_EXECUTED=NOT_EXECUTED, UNKNOWN=UNKNOWN)
+        names = [name for name, pattern in patterns.items() if self.matches(pattern)]
+        if len(names) > 1:
+            raise Undeclared(f"{' and '.join(names)} match the same reply, so narrow one of them: {self}")
+        if names == ["NOT_EXECUTED"]:
+            raise NotExecuted(self)
+        if names == ["UNKNOWN"]:
+            raise RuntimeError(str(self))
+        return names[0] if names else None
 
     def named_endpoints(self, op):
         """The leader's own address may work only inside the project, so the client looks for its name among the lab's endpoints."""
@@ -119,29 +119,30 @@ async def get(op):
 
 
 def value_of(reply):
-    if reply.lacks_key():
+    """Any value goes to the checker, even an empty one."""
+    if reply.meaning(NO_KEY=NO_KEY):
         return None
-    if reply.status != 200 or reply.has_error() or reply.matches(NOT_EXECUTED):
+    if reply.status in (404, 410):
+        raise Undeclared(f"add this reply to NO_KEY or NOT_EXECUTED: {reply}")
+    if reply.status != 200:
         raise NotExecuted(reply)
 
     value = reply.field(VALUE_FIELD) if VALUE_FIELD else reply.body.rstrip("\n")
-    if value not in (ABSENT, None, ""):
-        return value
-
-    # The lab writes no empty value. But a reply without a value may also be an error in words that this client does not know.
-    confirmed_in_words = value is not ABSENT and reply.matches(CONFIRMED) and not Reply(reply.status, {}, "").matches(CONFIRMED)
-    if confirmed_in_words or not re.sub(SAYS_NOTHING, "", reply.body):
-        return None
-    raise NotExecuted(f"neither VALUE_FIELD nor NO_KEY fits the reply: {reply}")
+    if value in (ABSENT, None):
+        raise Undeclared(f"this reply has no VALUE_FIELD, so fix that or add the reply to NO_KEY or NOT_EXECUTED: {reply}")
+    return value
 
 
 async def put(op):
-    return outcome_of_write(await send_to_leader(op, PUT))
+    meaning_of_write(await send_to_leader(op, PUT))
+    return {}
 
 
 async def delete(op):
     reply = await send_to_leader(op, DELETE)
-    return {} if reply.lacks_key() else outcome_of_write(reply)
+    if not reply.meaning(NO_KEY=NO_KEY):
+        meaning_of_write(reply)
+    return {}
 
 
 async def cas(op):
@@ -155,18 +156,17 @@ async def cas(op):
     else:
         reply = await send_to_leader(op, CAS)
 
-    compared = reply.lacks_key() or not reply.matches(NOT_EXECUTED)
-    if compared and reply.matches(MISMATCH):
-        return {"swapped": False}
-    return {"swapped": True, **outcome_of_write(reply)}
+    mismatch = "|".join(filter(None, [MISMATCH, NO_KEY]))
+    return {"swapped": meaning_of_write(reply, MISMATCH=mismatch) == "CONFIRMED"}
 
 
-def outcome_of_write(reply):
-    if reply.matches(NOT_EXECUTED):
-        raise NotExecuted(reply)
-    if reply.matches(CONFIRMED) and not reply.has_error():
-        return {"outcome": "ok"}
-    return {"outcome": "unknown", "error": str(reply)}
+def meaning_of_write(reply, **patterns):
+    meaning = reply.meaning(CONFIRMED=CONFIRMED, **patterns)
+    if meaning:
+        return meaning
+    if reply.status < 300:
+        raise Undeclared(f"add this reply to {', '.join(['CONFIRMED', *patterns])}, NOT_EXECUTED or UNKNOWN: {reply}")
+    raise RuntimeError(str(reply))
 
 
 async def status(op):
@@ -199,19 +199,17 @@ async def status(op):
 
 
 async def send_to_leader(op, request, headers={}):
-    """Sends a request again only after the refusal of a follower, which has executed nothing."""
+    """Resends a request only after a reply that is declared as NOT_EXECUTED."""
     tried = []
     while True:
         reply = await send(op, request, headers)
-        if reply.matches(UNCERTAIN):
-            raise RuntimeError(str(reply))
-        if not reply.is_from_follower():
+        if not reply.matches(NOT_EXECUTED) or any(map(reply.matches, [CONFIRMED, MISMATCH, NO_KEY, UNKNOWN])):
             return reply
 
         tried.append(op["endpoint"])
         untried = [endpoint for endpoint in reply.named_endpoints(op) if endpoint not in tried]
         if not untried:
-            raise NotExecuted(f"read-only: {reply}")
+            return reply
         op["endpoint"] = untried[0]
 
 
@@ -433,6 +431,8 @@ async def serve(op):
         answer = {"outcome": "ok"} if op["function"] == "end-session" else await execute(op)
     except NotExecuted as error:
         answer = {"outcome": "failed", "error": str(error)}
+    except Undeclared as error:
+        answer = {"outcome": "unknown", "error": f"undeclared: {error}"}
     except Exception as error:  # the server may have executed the operation
         answer = {"outcome": "unknown", "error": repr(error)}
 

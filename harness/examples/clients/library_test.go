@@ -15,6 +15,7 @@ import (
 var filledIn = map[string]*strings.Replacer{
 	"library/client.go": strings.NewReplacer(
 		`"log"`, `"log"; "bufio"; "net"`, "25 * time.Millisecond", "time.Minute",
+		"`^redis: nil`", "`ErrNoKey|no such key`", "`^(MOVED|READONLY) `", "`ErrWrongLeader|not the leader`",
 		"interface{ Close() error }", `net.Conn
 			func ask(c connection) (string, error) {
 				c.Write([]byte("\n"))
@@ -27,6 +28,7 @@ var filledIn = map[string]*strings.Replacer{
 		`return errorOf(nil, "fill in the function put of the client")`, "_, err := ask(c); return err"),
 	"library/client.py": strings.NewReplacer(
 		"import json", "import json, socket", "0.025", "60",
+		"NO_KEY = r''", "NO_KEY = r'ErrNoKey|no such key'", "^(Moved|ReadOnly)Error|: MOVED ", "ErrWrongLeader|not the leader",
 		`raise NotImplementedError("fill in the function connect of the client")`, "return socket.create_connection((host, port))",
 		`raise NotImplementedError("fill in the function get of the client")`, `connection.send(b"\n")
     value, text = connection.makefile().readline().strip().split("|")
@@ -74,7 +76,9 @@ func TestTheTemplatesForALibraryFindTheLeaderAndReportOnlyCertainOutcomes(t *tes
 		}{
 			{"get", []string{"v|"}, "ok v"},
 			{"get", []string{"|ErrNoKey"}, "ok <nil>"},
-			{"get", []string{"|"}, "failed <nil>"},
+			{"get", []string{"|"}, "ok "},
+			{"get", []string{"|key not found"}, "unknown <nil>"},
+			{"put", []string{"|no leader"}, "unknown <nil>"},
 			{"get", []string{"|ErrRetry"}, "unknown <nil>"},
 			{"get", []string{"|ErrWrongLeader"}, "ok at-leader"},
 			{"put", []string{"|not the leader"}, "ok <nil>"},

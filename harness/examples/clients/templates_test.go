@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -41,7 +42,7 @@ func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
 // withBothTemplates replaces settings by pairs of old and new text, which are written as in Python, and starts each template.
 func withBothTemplates(t *testing.T, edits []string, test func(t *testing.T, ask func(object) object)) {
 	testenv.Long(t)
-	toGo := strings.NewReplacer("'", "`", "KEEP_CONNECTIONS = F", "keepConnections = f", "KEEP_CONNECTIONS = T", "keepConnections = t",
+	toGo := strings.NewReplacer("UNKNOWN = r'", "unknown     = `", "'", "`", "KEEP_CONNECTIONS = F", "keepConnections = f", "KEEP_CONNECTIONS = T", "keepConnections = t",
 		"HEADERS =", "headers       =", "VALUE_FIELD =", "valueField   =")
 	for file, language := range map[string]*strings.Replacer{"client.py": strings.NewReplacer(), "go/client.go": toGo} {
 		t.Run(filepath.Base(file), func(t *testing.T) {
@@ -105,6 +106,10 @@ func (e exchange) try(t *testing.T, ask func(object) object, encrypted bool) {
 	if err := json.Unmarshal([]byte("{"+strings.ReplaceAll(e.want, "N2", n2)+"}"), &want); err != nil {
 		t.Fatal(err)
 	}
+	if strings.HasPrefix(fmt.Sprint(got["error"]), "undeclared: ") {
+		got["error"] = "undeclared"
+		want["error"] = cmp.Or(want["error"], "no question")
+	}
 	for name, value := range want {
 		found, ok := got[name]
 		if !ok || !reflect.DeepEqual(found, value) {
@@ -156,15 +161,27 @@ const (
 	unknown   = `"outcome":"unknown"`
 )
 
+// asks is the answer with which a template stops the lab.
+const asks = unknown + `,"error":"undeclared"`
+
+// The defaults of some settings, for a test to replace.
+const (
+	usualConfirmed   = `'^20[014] ($|\{"status":"ok")'`
+	usualMismatch    = `'^412'`
+	usualNoKey       = `'^404 ($|no such key|.*key_not_found)'`
+	usualNotExecuted = `'^(30[78] |(429|503) .*"definite":true)'`
+)
+
 func TestTheTemplatesFindTheLeaderAmongTheEndpoints(t *testing.T) {
 	const atLeader, put = succeeded + `,"endpoint":"N2"`, `PUT /k a "b"`
-	inBothTemplates(t, nil, []exchange{
+	inBothTemplates(t, []string{usualNotExecuted, "'^30[278] |not the leader$|ErrWrongLeader'"}, []exchange{
 		{"put", "307 |Location: http://n2:8000/k", atLeader, put},
 		{"put", "302 |Location: http://n2.cluster", atLeader, put},
 		{"put", "308 |Location: http://N2/k", atLeader, put},
 		{"put", "503 not the leader|X-Raft-Leader: n2", atLeader, put},
 		{"put", `200 {"error":"ErrWrongLeader","hint":"n2:7000"}`, atLeader, put},
-		{"get", "500 node is not the leader", failed + `,"error":"read-only: status 500 node is not the leader"`, ""},
+		{"put", "503 not the leader: leadership lost|Leader: n2", unknown, ""},
+		{"get", "500 node is not the leader", failed + `,"error":"status 500 node is not the leader"`, ""},
 		{"put", "307 |Location: http://n7:8000/k", failed, ""},
 		{"put", "307 |Location: http://n1:8000/k", failed, ""},
 	})
@@ -173,31 +190,32 @@ func TestTheTemplatesFindTheLeaderAmongTheEndpoints(t *testing.T) {
 func TestTheTemplatesReportADefiniteOutcomeOnlyIfTheReplyShowsIt(t *testing.T) {
 	inBothTemplates(t, nil, []exchange{
 		{"put", "204 ", succeeded, ""},
+		{"put", `200 {"status":"ok","value":"lost: no leader"}`, succeeded, ""},
 		{"put", "down", failed, ""},
-		{"put", "500 No leader", failed, ""},
+		{"put", `503 {"error":"no_leader","definite":true}`, failed, ""},
+		{"put", `504 {"error":"timeout","definite":false}`, unknown, ""},
+		{"put", "500 No leader", unknown, ""},
+		{"put", "503 not the leader|Leader: n2", unknown, ""},
 		{"put", "hang up", unknown, ""},
-		{"put", "202 ", unknown, ""},
 		{"put", "503 ", unknown, ""},
-		{"put", "503 not the leader: leadership lost|Leader: n2", unknown, ""},
-		{"put", "504 no leader has answered", unknown, ""},
-		{"put", `200 {"success":false}`, unknown, ""},
-		{"put", `200 {"success":false,"error":"timeout: no leader has committed it"}`, unknown, ""},
-		{"put", "400 not the leader: leadership lost", unknown, ""},
-		{"put", `200 {"WrongLeader":false,"Err":"OK"}`, succeeded, ""},
-		{"put", `200 {"WrongLeader":true}`, failed, ""},
+		{"put", "202 ", asks, ""},
+		{"put", `200 {"success":false}`, asks, ""},
+		{"put", `200 {"WrongLeader":false,"Err":"OK"}`, asks, ""},
 		{"get", "200 lost\n", `"value":"lost"`, ""},
 		{"get", "200 v\n", `"value":"v"`, ""},
+		{"get", "200 ", `"value":""`, ""},
 		{"get", "404 ", `"value":null`, ""},
+		{"get", `404 {"error":"key_not_found","definite":true}`, `"value":null`, ""},
 		{"get", "500 ", failed, ""},
-		{"get", "404 no leader", failed, ""},
-		{"delete", "404 no leader", failed, ""},
+		{"get", "404 no leader", asks, ""},
+		{"delete", "404 no leader", unknown, ""},
 		{"get", "200 short|Content-Length: 9", unknown, ""},
 		{"get", "200 to the end|Transfer-Encoding: identity", `"value":"to the end"`, ""},
 		{"delete", "404 ", succeeded, ""},
-		{"delete", "405 ", failed, ""},
+		{"delete", "405 ", unknown, ""},
 		{"cas", "200 other", `"swapped":false`, "GET /k "},
 		{"cas", "200 x&y", failed, "GET /k "},
-		{"cas", "200 x&y|ETag: 1", `"swapped":true`, `PUT /k a "b"`},
+		{"cas", "200 x&y|ETag: 1", asks, `PUT /k a "b"`},
 		{"enqueue", "200 ", failed, ""},
 	})
 }
@@ -210,7 +228,11 @@ func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
 		"'DELETE /{key}'", "''",
 		"'If-Match'", "'POST /cas/{key}?old={expect} new={value}'",
 		"'role, term'", "'role=State, term=Current Term, vote?, commit=log.commit?'",
-		"'^20[014]'", "'^200 .*done'",
+		usualConfirmed, "'^200 .*done'",
+		usualMismatch, `'^200 .*"swapped":false'`,
+		usualNoKey, `'^404|"found":false'`,
+		usualNotExecuted, `'busy|no leader'`,
+		"UNKNOWN = r''", "UNKNOWN = r'pending'",
 	}, []exchange{
 		{"get", `200 {"data":{"value":"v"}}`, `"value":"v"`, "GET /get?key=k "},
 		{"get", `200 {"found":false}`, `"value":null`, ""},
@@ -218,12 +240,12 @@ func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
 		{"put", "200 done", succeeded, `POST /set {"k": "k", "v": "a \"b\""}`},
 		{"put", "200 pending", unknown, ""},
 		{"delete", "200 done", failed, ""},
+		{"cas", "200 done", `"swapped":true`, ""},
 		{"cas", `200 {"swapped":false}`, `"swapped":false`, "POST /cas/k?old=x%26y new=a%20%22b%22"},
 		{"cas", "409 timed out", unknown, ""},
 		{"cas", "404 ", `"swapped":false`, ""},
-		{"cas", `200 {"swapped":false,"error":"timeout"}`, unknown, ""},
 		{"cas", `500 {"swapped":false,"error":"shutting down"}`, unknown, ""},
-		{"cas", `200 {"swapped":false,"error":"no leader"}`, failed, ""},
+		{"cas", `200 {"swapped":false,"error":"no leader","leader":"n2"}`, asks, ""},
 		{"status", `200 {"State":"StateLeader","Current Term":7,"vote":2,"log":{"commit":21000000}}`,
 			`"value":{"role":"leader","term":7,"vote":"2","commit":"21000000"}`, ""},
 		{"status", `200 {"State":false,"Current Term":0}`, `"value":{"role":"follower","term":0,"vote":null}`, ""},
@@ -233,14 +255,12 @@ func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
 }
 
 func TestAReplyThatTheTemplatesDoNotUnderstandIsNoMissingKey(t *testing.T) {
-	inBothTemplates(t, []string{"VALUE_FIELD = ''", "VALUE_FIELD = 'Value'", "'^20[014]'", `'"Err":"Fine"'`}, []exchange{
-		{"get", `200 {"Err":"ErrRetry","Value":""}`, failed, ""},
-		{"get", `200 {"code":7,"Value":null}`, failed, ""},
-		{"get", `200 {"Err":"Fine","val":"v"}`, failed, ""},
-		{"get", "200 <html>starting</html>", failed, ""},
-		{"get", `200 {"Err":"Fine","Value":"","Hint":"n1"}`, `"value":null`, ""},
+	inBothTemplates(t, []string{"VALUE_FIELD = ''", "VALUE_FIELD = 'Value'", usualNoKey, "'ErrNoKey'"}, []exchange{
+		{"get", `200 {"code":7,"Value":null}`, asks, ""},
+		{"get", `200 {"Err":"Fine","val":"v"}`, asks, ""},
+		{"get", "200 <html>starting</html>", asks, ""},
 		{"get", `200 {"Err":"ErrNoKey","Value":""}`, `"value":null`, ""},
-		{"get", `200 {"key":"k","Value":""}`, `"value":null`, ""},
+		{"get", `200 {"key":"k","Value":""}`, `"value":""`, ""},
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -131,6 +132,8 @@ func (t *honestyTest) first(ctx context.Context, op linearizability.Operation) e
 		return slowStart{}
 	case r.Outcome == linearizability.OK:
 		return nil
+	case errors.Is(t.system.Err(), control.ErrOption): // no wait will change its settings
+		return t.system.Err()
 	case t.store == nil && t.connected():
 		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
 		return NotReady{errors.New(failed + "; if only one node accepts writes, pass that node's address"), t.answered(r)}

@@ -75,10 +75,10 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 			`answer = {"outcome": "failed"}; globals().update(execute=lambda _, usual=execute: globals().update(execute=usual) or __import__("asyncio").sleep(0, {"outcome": "failed"}))`,
 			"reports unknown if the connection breaks before the reply"},
 		"sends a write again without reporting it":   {`answer = {"outcome": "unknown", "error": repr(error)}`, `answer = await execute(op)`, "sends each write once"},
-		"reports failed writes as ok":                {`^20[014]`, `^...`, "reports server errors"},
+		"reports failed writes as ok":                {`^20[014] `, `^... `, "reports server errors"},
 		"reports an error as a missing key":          {`"outcome": "unknown", "error": repr(error)`, `"outcome": "ok", "value": None, "swapped": False`, "does not report null if a read fails"},
 		"executes a cas without comparing the value": {`value_of(read) != op["expect"]`, `False`, "cas writes only if the key holds the expected value"},
-		"reports a missing key as an error":          {`r'^404|`, `r'`, "reports null for a key that does not exist"},
+		"reports a missing key as an error":          {`r'^404 `, `r'^410 `, "reports null for a key that does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -167,7 +167,7 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 
 func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
 	needs(t, "python3")
-	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} { // for client.py, failed and unknown
+	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} {
 		backup := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		defer backup.Close()
 		honesty := Honesty{Options: Options{Command: []string{examples + "client.py"}}, Endpoint: backup.Listener.Addr().String(), Timeout: 10 * time.Second}

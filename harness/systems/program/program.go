@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
 	"raftlab/linearizability"
 )
@@ -49,16 +51,17 @@ type System struct {
 
 	clients, statuses *pool
 
-	mu        sync.Mutex
-	addresses map[string]*address // by node
-	dialled   int                 // number of open clients
-	workers   map[string]*worker  // the key is Operation.Client, or the endpoint for the function Status
-	answered  bool                // a process has given a valid answer
-	lastError error
-	invalid   int   // operations without a valid answer; counted until the first valid answer
-	broke     error // with which Options.Broken was called
-	ended     int   // number of times that the program ended by itself
-	lastEnd   error
+	mu         sync.Mutex
+	addresses  map[string]*address // by node
+	dialled    int                 // number of open clients
+	workers    map[string]*worker  // the key is Operation.Client, or the endpoint for the function Status
+	answered   bool                // a process has given a valid answer
+	lastError  error
+	invalid    int   // operations without a valid answer; counted until the first valid answer
+	broke      error // with which Options.Broken was called
+	ended      int   // number of times that the program ended by itself
+	lastEnd    error
+	undeclared string // the first question of the program about a reply
 }
 
 // New returns a System that executes operations with a program. The System `base` starts the nodes. If the lab does not
@@ -187,6 +190,9 @@ func (s *System) Err() error {
 		return fmt.Errorf("the client program gave no valid answer to its first %d operations: %v; if it starts slowly, use fewer --clients",
 			invalidMax, s.broke)
 	}
+	if s.undeclared != "" {
+		return fmt.Errorf("%w: the client program got a reply that its settings don't cover; %s", control.ErrOption, s.undeclared)
+	}
 	if s.answered || s.lastError == nil {
 		return nil
 	}
@@ -206,6 +212,15 @@ func (s *System) noteEnd(err error) {
 		defer s.mu.Unlock()
 		s.ended++
 		s.lastEnd = err
+	}
+}
+
+// noteUndeclared notes an error with which the program says that it cannot tell what a reply means. The run then gets no verdict.
+func (s *System) noteUndeclared(text string) {
+	if question, isUndeclared := strings.CutPrefix(text, "undeclared: "); isUndeclared {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.undeclared = cmp.Or(s.undeclared, question)
 	}
 }
 
@@ -328,6 +343,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 		c.system.slowestStart.Store(int64(w.process.took))
 	}
 	c.system.note(err)
+	c.system.noteUndeclared(result.Error)
 	return result
 }
 

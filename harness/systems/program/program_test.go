@@ -17,6 +17,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
@@ -182,6 +183,17 @@ func TestAValidAnswerOfTheProgramBecomesTheResult(t *testing.T) {
 		}
 		if err != nil || got != c.want {
 			t.Errorf("a %s with the answer %s returned %q, %v; want %q", c.kind, c.answer, got, err, c.want)
+		}
+	}
+}
+
+func TestOnlyAnUndeclaredReplyKeepsARunFromItsVerdict(t *testing.T) {
+	for text, stops := range map[string]bool{"undeclared: status 200 maybe": true, "status 500 undeclared: x": false} {
+		s, do := dial(t, `read -r line; echo '{"id":7,"outcome":"unknown","error":"`+text+`"}'; read -r line`, nil)
+		do(linearizability.Operation{ID: 7, Kind: linearizability.Put, Key: "k"})
+
+		if err := s.Err(); errors.Is(err, control.ErrOption) != stops {
+			t.Errorf("after the error %q, Err returned %v", text, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Command client is a client for raftlab, for a key-value store with an HTTP API. Adapt the settings below; `raftlab help client`
+// Command client is a raftlab client for a key-value store with an HTTP API. Edit the settings below; `raftlab help client`
 // explains them.
 package main
 
@@ -26,7 +26,7 @@ import (
 const (
 	scheme = `http` // or `https`, which accepts any certificate
 
-	keepConnections = false // true makes runs in virtual time cheaper; an idle connection must not block a node
+	keepConnections = false // true makes runs in virtual time faster; an idle connection must not block a node
 
 	// A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write `` for a request that your store lacks.
 	getRequest    = `GET /{key}`
@@ -40,32 +40,26 @@ const (
 	statusFields = `role, term` // or with your names: `role=state, term=raft.currentTerm, vote=votedFor`
 	valueField   = ``           // in the JSON reply to a get; `` takes the whole body
 
-	// Regular expressions for the status code and the body of a reply, such as "503 no leader".
-	confirmed   = `^20[014]`                                // the write is committed
-	mismatch    = `^(404|409|412)|^200 .*"swapped": ?false` // the cas found another value, or none
-	notExecuted = `^(404|405|501)|no.(known.)?leader`       // the write will never take effect; this must not match a timeout
-	noKey       = `^404|key.?not.?found|no.?(such.?)?key`   // the key does not exist
+	// What the replies mean: regular expressions for the status code and the body, such as "503 no leader". A reply means only what you
+	// declare here. After any other reply to a write, the outcome is unknown; if it is a 2xx, the lab stops and asks.
+	confirmed   = `^20[014] ($|\{"status":"ok")`           // the write is committed
+	mismatch    = `^412`                                   // the cas found another value
+	noKey       = `^404 ($|no such key|.*key_not_found)`   // the key does not exist
+	notExecuted = `^(30[78] |(429|503) .*"definite":true)` // the request will never take effect, so it may go to the node that the reply names
+	unknown     = ``                                       // the request may or may not take effect; only needed for a 2xx
 )
 
 // The rest fits most stores.
 
 var (
-	isConfirmed   = matcher(confirmed)
-	isMismatch    = matcher(mismatch)
-	isNotExecuted = matcher(notExecuted)
-	isUncertain   = matcher(`^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)`) // whatever else the reply says
-	isNotLeader   = matcher(`^421|(not|wrong).?(the.|a.)?leader`)
-	isAtLeader    = matcher(`(not|wrong).?leader": ?false`) // a field that each reply has
-	isNoKey       = matcher(noKey)
-	hasError      = matcher(`^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])`) // some stores report one with status 200
+	matchers = map[string]func(reply) bool{"confirmed": matcher(confirmed), "mismatch": matcher(mismatch), "noKey": matcher(noKey),
+		"notExecuted": matcher(notExecuted), "unknown": matcher(unknown)}
 
 	roles       = map[string]string{"true": "leader", "false": "follower"} // add yours if they are numbers
 	rolePrefix  = regexp.MustCompile(`^state|.*\.`)                        // as in StateLeader and Role.LEADER
 	address     = regexp.MustCompile(`([\w.-]+)(:\d+)?`)
 	statusField = regexp.MustCompile(`^((role|vote|hash)=.*|(term|commit|last_index|snapshot|applied)=(-?\d+|None)?)$`)
-	saysNothing = regexp.MustCompile(`(?i)"(ok|success)":\s*true|"(found|exists|\w+leader)":\s*false|"key":\s*"[^"]*"|` +
-		`"\w+":\s*(""|"ok"|null|0\b|\{)|[{},\s]`)
-	jsonObject = regexp.MustCompile(`^\{\s*"`)
+	jsonObject  = regexp.MustCompile(`^\{\s*"`)
 )
 
 type operation struct {
@@ -104,47 +98,53 @@ func (op *operation) execute(result answer) (err error) {
 	return err
 }
 
-// get returns nil for a missing key.
+// undeclared returns the error with which the lab stops, because the settings don't say what a reply means.
+func undeclared(advice string, r reply) error { return fmt.Errorf("undeclared: %s: %v", advice, r) }
+
+// get returns nil for a missing key. Any value goes to the checker, even an empty one.
 func (op *operation) get() (value *string, etag string, err error) {
 	r, err := op.sendToLeader(getRequest, "")
-	if err != nil || r.lacksKey() {
+	if err != nil {
 		return nil, "", err
 	}
-	if r.status != http.StatusOK || hasError(r) || isNotExecuted(r) {
+
+	switch meaning, err := r.meaning("noKey"); {
+	case err != nil || meaning == "noKey":
+		return nil, "", err
+	case r.status == http.StatusNotFound || r.status == http.StatusGone:
+		return nil, "", undeclared("add this reply to noKey or notExecuted", r)
+	case r.status != http.StatusOK:
 		return nil, "", failure(r.String())
 	}
 
 	text := strings.TrimRight(r.body, "\n")
-	found := true
 	if valueField != "" {
-		text, found = r.field(valueField)
+		var found bool
+		if text, found = r.field(valueField); !found || text == "None" {
+			return nil, "", undeclared("this reply has no valueField, so fix that or add the reply to noKey or notExecuted", r)
+		}
 	}
-	if text != "" {
-		return &text, r.header.Get("ETag"), nil
-	}
-
-	// The lab writes no empty value. But a reply without a value may also be an error in words that this client does not know.
-	confirmedInWords := found && isConfirmed(r) && !isConfirmed(reply{status: r.status})
-	if confirmedInWords || saysNothing.ReplaceAllString(r.body, "") == "" {
-		return nil, "", nil
-	}
-	return nil, "", failure("neither valueField nor noKey fits the reply: " + r.String())
+	return &text, r.header.Get("ETag"), nil
 }
 
 func (op *operation) put() error {
 	r, err := op.sendToLeader(putRequest, "")
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = r.meaningOfWrite("confirmed")
 	}
-	return r.errorOfWrite()
+	return err
 }
 
 func (op *operation) delete() error {
 	r, err := op.sendToLeader(deleteRequest, "")
-	if err != nil || r.lacksKey() {
+	if err != nil {
 		return err
 	}
-	return r.errorOfWrite()
+	if meaning, err := r.meaning("noKey"); err != nil || meaning == "noKey" {
+		return err
+	}
+	_, err = r.meaningOfWrite("confirmed")
+	return err
 }
 
 func (op *operation) cas() (swapped bool, err error) {
@@ -161,11 +161,15 @@ func (op *operation) cas() (swapped bool, err error) {
 	}
 
 	r, err := op.sendToLeader(request, ifMatch)
-	compared := r.lacksKey() || !isNotExecuted(r)
-	if err != nil || compared && isMismatch(r) {
+	if err != nil {
 		return false, err
 	}
-	return true, r.errorOfWrite()
+	otherValue := "mismatch"
+	if matchers["noKey"](r) {
+		otherValue = "noKey"
+	}
+	meaning, err := r.meaningOfWrite("confirmed", otherValue)
+	return meaning == "confirmed", err
 }
 
 // status names the fields that the reply lacks, so that the lab can refuse a setting that never has an effect.
@@ -220,22 +224,19 @@ func (op *operation) status() (state map[string]any, quoted string, err error) {
 	return state, r.String(), nil
 }
 
-// sendToLeader sends a request again only after the refusal of a follower, which has executed nothing.
+// sendToLeader resends a request only after a reply that is declared as notExecuted.
 func (op *operation) sendToLeader(request, ifMatch string) (reply, error) {
 	tried := map[string]bool{}
 	for {
 		r, err := op.send(request, ifMatch)
-		if err == nil && isUncertain(r) {
-			return r, errors.New(r.String())
-		}
-		if err != nil || !r.isFromFollower() {
+		if err != nil || !matchers["notExecuted"](r) || len(r.matching("confirmed", "mismatch", "noKey", "unknown")) > 0 {
 			return r, err
 		}
 
 		tried[op.Endpoint] = true
 		leader := op.namedEndpoint(r.leaderHints(), tried)
 		if leader == "" {
-			return r, failure("read-only: " + r.String())
+			return r, nil
 		}
 		op.Endpoint = leader
 	}
@@ -359,28 +360,40 @@ func matcher(pattern string) func(reply) bool {
 	}
 }
 
-// lacksKey is false for a reply such as "404 no leader".
-func (r reply) lacksKey() bool {
-	words := reply{body: r.body}
-	return isNoKey(words) || isNoKey(r) && !isNotExecuted(words)
+func (r reply) matching(settings ...string) (names []string) {
+	for _, name := range settings {
+		if matchers[name](r) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
-func (r reply) errorOfWrite() error {
+// meaning returns the one of the settings that matches, or "". A match of notExecuted or unknown, which apply to every request, is an error.
+func (r reply) meaning(settings ...string) (string, error) {
+	names := r.matching(append(settings, "notExecuted", "unknown")...)
 	switch {
-	case isNotExecuted(r):
-		return failure(r.String())
-	case isConfirmed(r) && !hasError(r):
-		return nil
+	case len(names) == 0:
+		return "", nil
+	case len(names) > 1:
+		return "", undeclared(strings.Join(names, " and ")+" match the same reply, so narrow one of them", r)
+	case names[0] == "notExecuted":
+		return "", failure(r.String())
+	case names[0] == "unknown":
+		return "", errors.New(r.String())
 	}
-	return errors.New(r.String())
+	return names[0], nil
 }
 
-func (r reply) isFromFollower() bool {
-	switch r.status {
-	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
-		return !strings.HasPrefix(r.header.Get("Location"), "/")
+func (r reply) meaningOfWrite(settings ...string) (string, error) {
+	meaning, err := r.meaning(settings...)
+	switch {
+	case err != nil || meaning != "":
+		return meaning, err
+	case r.status < 300:
+		return "", undeclared("add this reply to "+strings.Join(settings, ", ")+", notExecuted or unknown", r)
 	}
-	return isNotLeader(r) && !isAtLeader(r)
+	return "", errors.New(r.String())
 }
 
 // leaderHints returns the parts of a refusal that may name the leader.
@@ -395,7 +408,7 @@ func (r reply) leaderHints() string {
 	return strings.Join(append(hints, r.body), " ")
 }
 
-// field returns a field of JSON, such as raft.term, or the rest of a line such as "Term: 7".
+// field returns a field of JSON, such as raft.term, or the rest of a line such as "Term: 7". A null is "None", as a store in Python prints it.
 func (r reply) field(name string) (text string, found bool) {
 	var value any
 	decoder := json.NewDecoder(strings.NewReader(r.body))
@@ -413,7 +426,7 @@ func (r reply) field(name string) (text string, found bool) {
 		value, found = object[part]
 	}
 	if value == nil {
-		return "", found
+		return "None", found
 	}
 	return fmt.Sprint(value), true
 }

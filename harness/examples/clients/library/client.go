@@ -52,6 +52,13 @@ func put(ctx context.Context, c connection, op operation) error {
 	return errorOf(nil, "fill in the function put of the client")
 }
 
+// What your store's errors mean, as regular expressions. After any other error, the outcome is unknown. Instead of declaring a text here, a
+// function may return errNoKey or errNotLeader. The defaults are those of RESP.
+var (
+	noKey     = regexp.MustCompile(`^redis: nil`)        // the key does not exist, as in `^ErrNoKey$`
+	notLeader = regexp.MustCompile(`^(MOVED|READONLY) `) // a follower executed nothing, so try the other nodes, as in `^ErrWrongLeader$`
+)
+
 // The next four functions are optional.
 
 // statusOf lets the lab check Raft's rules. It returns the node's own "role" (leader, follower or candidate) and "term", and what it knows
@@ -91,15 +98,11 @@ func cas(ctx context.Context, c connection, op operation) (swapped bool, err err
 
 var errNoFunction = errors.New("unknown function")
 
-// Return these errors if a reply says so with a flag. Errors in the usual words need no translation.
 var (
 	errNoKey     = errors.New("no such key")
 	errNotLeader = errors.New("not the leader")
 
-	noKey     = regexp.MustCompile(`(?i)no.?(such.?)?key|key.?not.?found|code = NotFound|^redis: nil`)
-	notLeader = regexp.MustCompile(`(?i)(not|no|wrong).?(the.|a.)?leader|^(moved|readonly) `)
-	uncertain = regexp.MustCompile(`(?i)timed?.?out|deadline|lost`) // whatever else the error says
-	ofCluster = regexp.MustCompile(uncertain.String() + `|leader`)  // such as "leader not found"
+	uncertain = regexp.MustCompile(`(?i)timed?.?out|deadline|lost`) // keeps the outcome of a refusal unknown
 	notSent   = regexp.MustCompile(`^dial tcp|^rpc error: code = Unavailable desc = connection error: .*while dialing`)
 )
 
@@ -276,10 +279,7 @@ func readStatus(ctx context.Context, c connection) answer {
 
 func read(ctx context.Context, c connection, op operation) answer {
 	value, err := get(ctx, c, op)
-	switch {
-	case err == nil && value == "": // the lab writes no empty value, and the reply may be an error that get has overlooked
-		return answer{Outcome: "failed", Error: "get returned no value and no error; return errNoKey for a key that does not exist"}
-	case err == nil:
+	if err == nil { // any value goes to the checker, even an empty one
 		return answer{Outcome: "ok", Value: value}
 	}
 	return outcomeOf(unlessNoKey(err), false)
@@ -287,8 +287,7 @@ func read(ctx context.Context, c connection, op operation) answer {
 
 // unlessNoKey returns nil for an error that only says that the key does not exist.
 func unlessNoKey(err error) error {
-	saysNoKey := err != nil && noKey.MatchString(err.Error()) && !ofCluster.MatchString(err.Error())
-	if saysNoKey || errors.Is(err, errNoKey) {
+	if err != nil && noKey.MatchString(err.Error()) || errors.Is(err, errNoKey) {
 		return nil
 	}
 	return err

@@ -27,6 +27,12 @@ def put(connection, key, value, timeout):
     raise NotImplementedError("fill in the function put of the client")
 
 
+# What your store's errors mean, as regular expressions for a text such as "RuntimeError: not the leader". After any other error, the outcome
+# is unknown. The default is that of RESP.
+NO_KEY = r''  # the key does not exist, as in r'ErrNoKey$'
+NOT_LEADER = r'^(Moved|ReadOnly)Error|: MOVED '  # a follower executed nothing, so try the other nodes, as in r'ErrWrongLeader$'
+
+
 # The next four functions are optional.
 
 
@@ -69,9 +75,7 @@ import threading
 import time
 
 WRITES = ("put", "delete", "cas")
-NO_KEY = r"(?i)no.?(such.?)?key|key.?not.?found|StatusCode.NOT_FOUND"
-NOT_LEADER = r"(?i)(not|no|wrong).?(the.|a.)?leader|^moved|^readonly|: moved "
-UNCERTAIN = r"(?i)timed?.?out|deadline|lost"  # whatever else the error says
+UNCERTAIN = r"(?i)timed?.?out|deadline|lost"  # keeps the outcome of a refusal unknown
 
 # A follower refuses a write within this time. A later refusal may come from a deposed leader that has the write in its log.
 REFUSAL_MAX_SECONDS = 0.025
@@ -141,10 +145,10 @@ class Session:
             text = f"{type(error).__name__}: {error}"
 
         may_be_in_log = op["function"] != "get" and (has_led or time.monotonic() - began > REFUSAL_MAX_SECONDS)
-        if re.search(NOT_LEADER, text):
+        if NOT_LEADER and re.search(NOT_LEADER, text):
             if not may_be_in_log and not re.search(UNCERTAIN, text):
                 raise Refused(text)
-        elif op["function"] in ("get", "delete", "cas") and re.search(NO_KEY, text) and not re.search(UNCERTAIN + "|leader", text):
+        elif op["function"] in ("get", "delete", "cas") and NO_KEY and re.search(NO_KEY, text):
             return {"outcome": "ok", "value": None, "swapped": False}
 
         self.connections.pop(endpoint).close()
@@ -176,9 +180,7 @@ def read(connection, key, timeout):
     value = get(connection, key, timeout)
     if isinstance(value, bytes):
         value = value.decode(errors="replace")
-    if value == "":  # the lab writes no empty value, and the reply may be an error that get has overlooked
-        return {"outcome": "failed", "error": "get returned an empty value; return None for a key that does not exist"}
-    return {"outcome": "ok", "value": value}
+    return {"outcome": "ok", "value": value}  # any value goes to the checker, even an empty one
 
 
 def answer(op, result):
