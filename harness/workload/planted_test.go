@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
@@ -181,6 +182,7 @@ func TestInvalidHistoriesAreUndecided(t *testing.T) {
 // The workloads for lists and queues have fast checkers of their own. For small histories, each fast checker must give the same
 // verdict as porcupine, which shares no code with the fast checkers.
 func TestFastCheckersAgreeWithPorcupine(t *testing.T) {
+	testenv.Long(t)
 	for _, w := range []Workload{Lists, Queues} {
 		verdicts := map[linearizability.Verdict]int{}
 		for seed := range uint64(400) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/internal/history/calls"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -121,6 +122,7 @@ func judged(t *testing.T, w Workload, ops []linearizability.Operation) judge.Res
 }
 
 func TestHonestFeedsPass(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(5) {
 		ops := feedHistory(t, "", seed)
 		if r := judged(t, Watches, ops); r.Verdict != linearizability.Pass {
@@ -133,6 +135,7 @@ func TestHonestFeedsPass(t *testing.T) {
 }
 
 func TestTheWorkloadWatchFindsPlantedBugs(t *testing.T) {
+	testenv.Long(t)
 	for bug, want := range map[string]linearizability.Pattern{
 		"an acknowledged change is lost":    "missed-event",
 		"a gap is not reported":             "missed-event",

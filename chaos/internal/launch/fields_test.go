@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"raftlab/internal/testenv"
 )
 
 // samples has two values for each type of flags. Neither is a default.
@@ -62,6 +64,7 @@ func TestEachFieldTakesEffectOrIsRefusedAndTheCommandLineWins(t *testing.T) {
 }
 
 func TestAScheduleOnTheCommandLineWinsOverTheFieldsThatDescribeOne(t *testing.T) {
+	testenv.Long(t)
 	dir := writeFolder(t, described+"\n  faults: crash\n  for: 20s\n  seed: 7")
 	file := filepath.Join(dir, "mine.txt")
 	if err := os.WriteFile(file, []byte("seed 3\nat 1s pause one for 1s\nend 3s\n"), 0o600); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/page/parcel"
+	"raftlab/internal/testenv"
 )
 
 const uncommitted = `
@@ -25,6 +26,7 @@ x-raftlab: {prepare: go build -o bin/tool ./tool}' > compose.yaml
 `
 
 func TestTheFolderToSendHasTheFilesThatTheProjectUses(t *testing.T) {
+	testenv.Long(t)
 	shell := func(dir, script string) string {
 		command := exec.CommandContext(t.Context(), "sh", "-ec", script)
 		command.Dir = dir

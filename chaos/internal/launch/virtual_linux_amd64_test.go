@@ -147,7 +147,7 @@ func TestANodeOfAnotherProfileIsRefusedWithThatProfile(t *testing.T) {
 	_, err := compose.Config(t.Context(), compose.Options{File: goFolder(t, "", "  db: {image: mydb}\n")})
 	testenv.Require(t, err)
 	dir := goFolder(t, "nodes: db", "  db: {image: mydb, profiles: [store]}\n  web: {image: web}\n")
-	if got := dryRun(t, "no-faults --system "+dir); !strings.Contains(got, "lacks db; their profiles are store") {
+	if got := dryRun(t, "no-faults --system "+dir); !strings.Contains(got, "include db; their profiles are store") {
 		t.Errorf("got %s", got)
 	}
 }

@@ -60,6 +60,7 @@ func answers(t *testing.T, arguments, env []string, cases [][2]string) {
 }
 
 func TestTheSQLClientAsksTheServerWhatItIs(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	for _, name := range []string{"pymysql.py", "psycopg2.py"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(sqlDriver), 0o600); err != nil {
@@ -121,6 +122,7 @@ func redisStatus(node string) string {
 }
 
 func TestTheRedisClientFindsThePrimaryByEachNameThatSentinelMayUse(t *testing.T) {
+	testenv.Long(t)
 	for _, address := range []string{"10.0.0.1:6379", "r1:6379", "nat:7001", "app-r1-1:6379"} {
 		t.Run(address, func(t *testing.T) {
 			answers(t, []string{"-c", withRedis, address}, nil, [][2]string{
@@ -130,6 +132,7 @@ func TestTheRedisClientFindsThePrimaryByEachNameThatSentinelMayUse(t *testing.T)
 }
 
 func TestTheRedisClientSaysWhyItDoesNotKnowThePrimary(t *testing.T) {
+	testenv.Long(t)
 	const why = "Sentinel calls the primary stranger:6379"
 	answers(t, []string{"-c", withRedis, "stranger:6379"}, nil, [][2]string{{redisStatus("1"), why}, {redisStatus("2"), why}})
 	answers(t, []string{"-c", withRedis, "r1:6379"}, []string{"REDIS_FIXED=yes"}, [][2]string{{redisStatus("1"), "delete no-failover"}})

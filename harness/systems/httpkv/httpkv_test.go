@@ -22,6 +22,7 @@ import (
 
 // The test uses the adapter pyraft, because raftd also supports the API of the key-value store PyRaft.
 func TestEveryFunctionWorksOnEachNodeOfRaftd(t *testing.T) {
+	testenv.Long(t)
 	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {

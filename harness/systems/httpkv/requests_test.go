@@ -16,6 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/attempt"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
 )
@@ -325,6 +326,7 @@ func TestTheClusterSaysWhereTheSecondPortOfTheStatusIs(t *testing.T) {
 }
 
 func TestTheTrialRefusesStatusPortsThatLeaveOutANode(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	serve := inMemory()
 	nodes := twoNodes{endpoints: map[string]string{"n1": listen(t, serve), "n2": listen(t, serve)}}
@@ -431,6 +433,7 @@ func TestTryLetsTheCallerWaitForALeader(t *testing.T) {
 }
 
 func TestTryDoesNotBlameARequestThatADeposedLeaderRefuses(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	serve := inMemory()
 	node := listen(t, func(w http.ResponseWriter, r *http.Request) {

@@ -166,6 +166,7 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 }
 
 func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
+	testenv.Long(t)
 	needs(t, "python3")
 	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} {
 		backup := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))

@@ -18,6 +18,7 @@ import (
 // The test runs the adapter with three real nodes. A follower must execute operations of all types. While this follower is
 // isolated, it must acknowledge no operation. Afterwards, all nodes must reach the same state.
 func TestAdapterAgainstTheRealNode(t *testing.T) {
+	testenv.Long(t)
 	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
@@ -129,9 +130,7 @@ func cutOff(t *testing.T, c *process.Cluster, client harness.Client, node string
 }
 
 func TestRaftdPassesTheWorkloadsWatchLeaseAndLock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test waits for leases to end; `make test-all` runs it")
-	}
+	testenv.Long(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
 		t.Fatal(err)

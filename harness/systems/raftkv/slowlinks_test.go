@@ -21,6 +21,7 @@ import (
 // The leader must not lose its leadership while it sends a large value. A machine that stalls for half a second can cause an election too,
 // so the test fails only if each of three puts causes one.
 func TestALargeValueOnSlowLinksDoesNotCauseAnElection(t *testing.T) {
+	testenv.Long(t)
 	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
