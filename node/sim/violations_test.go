@@ -180,7 +180,7 @@ var ledgerViolations = []violation{
 		c := w.clients[0]
 		c.end(&call{id: 3, client: c, kind: linearizability.Put, key: "k", value: "one"}, w.load.keys[0], linearizability.Failed)
 	}},
-	{"a node reports that a committed command certainly failed", "ledger", "certainly failed", func(w *world) {
+	{"a node reports that a committed command certainly failed", "ledger", "definitely failed", func(w *world) {
 		command := put(2, "two", "").Data
 		w.propose(w.members[0], command, func(driver.Applied, error) {})
 		w.machine(0).Store.Apply(put(1, "one", ""))
@@ -258,7 +258,7 @@ var livenessViolations = []violation{
 		alone := w.other(w.leader())
 		w.network.cutAll(func(from, to int) bool { return from == alone.slot || to == alone.slot }, 1)
 	})},
-	{"clients get no answers", "liveness", "clients got too few answers", healed(func(w *world) {
+	{"clients get no answers", "liveness", "clients got too few responses", healed(func(w *world) {
 		for i := range w.network.clientCut {
 			w.network.clientCut[i] = 1
 		}

@@ -243,7 +243,7 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		"backup to a directory":             {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", dir, "--overwrite"}, 1, "is a directory; add a file name"},
 		"the file exists":                   {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("good")}, 1, "or pass --overwrite"},
 		"no directory for --out":            {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("no/x")}, 1, "no such file or directory"},
-		"no --in":                           {with("restore"), 64, "raftd restore needs --in"},
+		"no --in":                           {with("restore"), 64, "raftd restore requires --in"},
 		"no such backup":                    {with("restore", "--in", file("nothing")), 1, "no such file or directory"},
 		"a truncated backup":                {with("restore", "--in", file("short")), 1, "is not a complete backup"},
 		"a file that is no backup":          {with("restore", "--in", file("letter")), 1, "not a snapshot; use another backup"},
