@@ -4,11 +4,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"raftlab/internal/testenv"
 )
 
 // A project that tests its own store with the packages of raftlab must not depend on etcd or on raftd. Only chaostest, which starts a system
 // with an image in containers, may depend on a Docker client.
 func TestLibraryPackagesDoNotDependOnDockerEtcdOrRaftd(t *testing.T) {
+	testenv.Long(t)
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Fatal(err)
 	}

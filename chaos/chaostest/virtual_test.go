@@ -278,6 +278,7 @@ func TestTheLabSaysWhatItWaitsForBeforeItGivesUp(t *testing.T) {
 }
 
 func TestSeedsThatPassLeaveNoFiles(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	output, out := again(t, "", honest, "-seeds=3")
 	if left, _ := os.ReadDir(out); !strings.Contains(output, "3 seeds passed") || len(left) > 0 {

@@ -170,6 +170,7 @@ type diskUser interface {
 }
 
 func TestVirtualTimeIsNoKinderThanLinux(t *testing.T) {
+	testenv.Long(t)
 	for _, b := range behaviours {
 		t.Run(b.name, func(t *testing.T) {
 			if b.disk != nil {

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/testenv"
 )
 
 func TestAnEndlessLogKeepsItsStartAndItsEnd(t *testing.T) {
+	testenv.Long(t)
 	var log lines
 	log.Write([]byte("first\n"))
 	noise := bytes.Repeat([]byte("noise..\n"), 1<<15)

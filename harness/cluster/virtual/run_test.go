@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/chaostest"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 )
 
@@ -88,6 +89,7 @@ func test(t *testing.T, run func(context.Context, *virtual.Node) error, schedule
 }
 
 func TestAStoreThatSyncsKeepsItsPromiseUnderEachFault(t *testing.T) {
+	testenv.Long(t)
 	for _, fault := range []string{"crash n1", "crash n1 signal=TERM", "pause n1", "power-cut n1", "power-cut n1 keep=some", "disk-full n1", "disk-error n1"} {
 		t.Run(fault, func(t *testing.T) {
 			chaostest.Virtual(t, test(t, register(vfs.File.Sync), "at 1s "+fault+" for 500ms\nend 3s"))

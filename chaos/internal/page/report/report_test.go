@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
@@ -142,6 +143,7 @@ func TestTheReportLoadsNoFilesAndRunsOnlyItsOwnScript(t *testing.T) {
 }
 
 func TestAReportOf20000OperationsIsBelowTwoMegabytes(t *testing.T) {
+	testenv.Long(t)
 	m := newMaker()
 	m.honest(20_000, 3*time.Millisecond)
 	page := rendered(t, m.run(t))
