@@ -23,7 +23,7 @@
 //			},
 //			Schedule: chaostest.Schedule(t, `
 //				at 1s partition leader for 3s
-//				at 6s crash leader for 2s
+//				at 6s kill leader for 2s
 //				at 10s replace leader for 3s
 //				end 15s`),
 //		})

@@ -247,7 +247,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including the data checks`},
 		"shutdown with a lock": {"shutdown locks", nil, `one of these goroutines:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+lockedShutdown.*got UNKNOWN.*all other checks passed.*report: `},
 
-		"a scenario has a story":    {"scenarios", []string{"-test.run=^TestStore$/full-restart"}, `got FAIL.*title .*story .*repeat: .*--- FAIL: TestStore/full-restart`},
+		"a scenario has a story":    {"scenarios", []string{"-test.run=^TestStore$/full-restart"}, `got FAIL.*title .*events .*repeat: .*--- FAIL: TestStore/full-restart`},
 		"only unfit scenarios":      {"scenarios", []string{"-test.run=^TestStore$/figure-8"}, `not covered: needs.*nothing was tested.*--- SKIP`},
 		"a named scenario must fit": {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure-8"}, `not covered: needs.*--- FAIL: TestStore/figure-8`},
 		"a misspelt scenario":       {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure8"}, `did you mean figure-8`},

@@ -89,7 +89,7 @@ func (f Fault) lacksStatus(s harness.System) error {
 	if f.Kind != Chain || s == nil || inspects || mayInspect {
 		return nil
 	}
-	return fmt.Errorf("forcing a leader change requires a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
+	return fmt.Errorf("forcing a leader change needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
 }
 
 type chained struct {
