@@ -141,7 +141,7 @@ func TestABugThatOnlyTheSimulatorFindsFailsThePageAndTheLastLine(t *testing.T) {
 	out := t.TempDir()
 
 	got := callInClone("run", "leader-chain", "--sim-seeds", "200", "--mutant", "reply-before-fsync", "--backend", "process", "--seed", "1", "--out", out)
-	want := regexp.MustCompile(`(?s)\ntitle .*\nstory .*violation: .*sim --mutant reply-before-fsync --seed .*\nFAIL +[12] of 2 runs failed; .*\n$`)
+	want := regexp.MustCompile(`(?s)\ntitle .*\nevents .*violation: .*sim --mutant reply-before-fsync --seed .*\nFAIL +[12] of 2 runs failed; .*\n$`)
 	if got.code != verdict.ExitFail || !want.MatchString(got.stdout) {
 		t.Errorf("with the seed 1, exit code %d:\n%s%s", got.code, got.stdout, got.stderr)
 	}

@@ -173,7 +173,7 @@ func TestAFailedRunAmongSeveralEndsWithItsStoryAndItsCommand(t *testing.T) {
 	testenv.Linux(t)
 
 	got := callInClone("run", "default", "leader-chain", "--mutant", "local-read", "--backend", "process", "--seed", "1", "--out", t.TempDir())
-	if !regexp.MustCompile(`\ntitle .*\n( .*\n)*story .*\n(.+\n)*repeat .* --mutant local-read(?s:.*)\nFAIL +[12] of 2 runs failed`).MatchString(got.stdout) {
+	if !regexp.MustCompile(`\ntitle .*\n( .*\n)*events .*\n(.+\n)*repeat .* --mutant local-read(?s:.*)\nFAIL +[12] of 2 runs failed`).MatchString(got.stdout) {
 		t.Errorf("with the seed 1:\n%s%s", got.stdout, got.stderr)
 	}
 }
