@@ -55,7 +55,7 @@ func TestAProgramSeesWhatItSeesOnExt4(t *testing.T) {
 func TestACallThatDiffersFromLinuxIsNamedWithItsCaller(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	for effect, calls := range map[string][]string{
-		"which virtual time does not have": {
+		"which virtual time does not support": {
 			"a Unix socket", "IPv6", "an address outside of the cluster", "a send with the flag 0x1", "a file without a name (O_TMPFILE)",
 			"renameat2 with the flags 0x2", "fallocate with the mode 0x8", "the ioctl 0x40049409", "the fcntl 0x400",
 			"a copy in the kernel, such as sendfile", "the files of /proc", "a lower limit of the resource 1", "the system call 105",
