@@ -54,7 +54,7 @@ func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
 	e2e.WriteFiles(t, dir, map[string]string{"mine.txt": string(schedule[1])})
 
 	// These are the lines that the page explains. Which node wins an election does not matter.
-	lasting := regexp.MustCompile(`(?m)^((run|clients|history|checks|PASS|title|likely|report|repeat) .*|FAIL)|(fault|healed) #\d \w+`)
+	lasting := regexp.MustCompile(`(?m)^((run|clients|history|checks|PASS|title|cause|report|repeat) .*|FAIL)|(fault|healed) #\d \w+`)
 	codes := e2e.FollowTutorial(t, path, dir, withoutEngine, lasting)
 	if want := []int{verdict.ExitPass, verdict.ExitPass, verdict.ExitFail}; !slices.Equal(codes, want) {
 		t.Errorf("the scenario, the schedule and the planted bug exit with %v, want %v", codes, want)
@@ -78,7 +78,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	t.Parallel()
 
 	// The titles, the first causes and the verdicts do not depend on which node wins an election.
-	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote|not covered:|PASS|FAIL) .*)`)
+	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(cause|found|wrote|not covered:|PASS|FAIL) .*)`)
 	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })
