@@ -81,7 +81,7 @@ func TestASetupThatFailsEndsTheRunWithItsOutput(t *testing.T) {
 	dir := e2e.ExampleProject(t, "", true)
 	appendToSection(t, dir, "setup: {store: [/orders, ask, ping], api: [/orders, nonsense]}")
 	got := e2e.Invoke(t, append([]string{"run", "--system", dir, "--out", t.TempDir()}, inVirtualTime...)...)
-	if got.Code != verdict.ExitEnvironment || !regexp.MustCompile("the setup in api fails with .*usage").MatchString(got.Stderr) {
+	if got.Code != verdict.ExitEnvironment || !regexp.MustCompile("the setup in api failed with .*usage").MatchString(got.Stderr) {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 }

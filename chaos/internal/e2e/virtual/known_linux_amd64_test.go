@@ -51,7 +51,7 @@ func TestANewLogLineIsNoFix(t *testing.T) {
 	logged := changedStore(t, place, `log.Print("the peers are reset"); `+place)
 	for bug, scenario := range map[string]string{"local-read": "deposed-leader", "figure-8": "figure-8", "reply-before-fsync": "power-loss"} {
 		failed, _ := scenarioResult(t, storeWithClassicBugs, scenario, "--node-env", "MISTAKE="+bug)
-		got := e2e.Invoke(t, "replay", failed.Dir, "--system", logged)
+		got := e2e.InvokeIn(t, ".", nil, "replay", failed.Dir, "--system", logged, "--out", t.TempDir())
 		if failed.Verdict != verdict.Fail || got.Code != verdict.ExitFail {
 			t.Errorf("seed 1, %s: got %s and then %+v, want FAIL twice", bug, failed.Verdict, got)
 		}
