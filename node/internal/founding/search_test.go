@@ -42,6 +42,7 @@ type process struct {
 	phase  phase
 	life   uint8 // number of restarts
 	search *Search
+	asks   []string // search.Ask(), which explorer.place stores
 }
 
 // world is one state of all processes.
@@ -135,6 +136,9 @@ func (e *explorer) place(p process) int32 {
 	key := p.key()
 	at, known := e.number[key]
 	if !known {
+		if p.phase == searching {
+			p.asks = p.search.Ask()
+		}
 		at = int32(len(e.all))
 		e.number[key], e.all = at, append(e.all, p)
 	}
@@ -191,14 +195,16 @@ func (e *explorer) settled(w world) bool {
 	})
 }
 
-// next returns all worlds that can follow a world.
-func (e *explorer) next(w world) (all []world) {
+// next appends to `all` the other worlds that can follow a world.
+func (e *explorer) next(all []world, w world) []world {
 	for i := range e.nodes {
 		at := w.processes[i]
 		p := e.all[at]
 		becomes := func(n world, at int32) {
 			n.processes[i] = at
-			all = append(all, n)
+			if n != w {
+				all = append(all, n)
+			}
 		}
 		if int(w.restarts) < e.restarts && (p.phase == searching || p.phase == founding) { // the others keep their data
 			n := w
@@ -225,7 +231,7 @@ func (e *explorer) next(w world) (all []world) {
 			}
 			becomes(n, e.place(process{node: i, phase: member}))
 		case searching:
-			for _, ask := range p.search.Ask() {
+			for _, ask := range p.asks {
 				if ask == letters[i] { // no other node answers at the address of this node
 					continue
 				}
@@ -259,6 +265,7 @@ func (c *scenario) explore(planted fault) (states int, broken string) {
 	}
 	number := map[world]int32{first: 0}
 	queue, before, done := []world{first}, [][]int32{nil}, []int32{}
+	var following []world
 	for at := 0; at < len(queue); at++ {
 		w := queue[at]
 		if w.clusters > 1 || c.refuses && w.clusters > 0 {
@@ -267,16 +274,15 @@ func (c *scenario) explore(planted fault) (states int, broken string) {
 		if e.settled(w) {
 			done = append(done, int32(at))
 		}
-		for _, n := range e.next(w) {
+		following = e.next(following[:0], w)
+		for _, n := range following {
 			id, known := number[n]
 			if !known {
 				id = int32(len(queue))
 				number[n] = id
 				queue, before = append(queue, n), append(before, nil)
 			}
-			if id != int32(at) {
-				before[id] = append(before[id], int32(at))
-			}
+			before[id] = append(before[id], int32(at))
 		}
 	}
 	if c.refuses {

@@ -74,7 +74,7 @@ var smallBounds = []Bounds{
 func TestSearchesWithSmallBoundsComplete(t *testing.T) {
 	testenv.Long(t)
 	for _, b := range smallBounds {
-		result, err := Search(Options{Bounds: b, For: time.Minute})
+		result, err := Search(Options{Bounds: b})
 		if err != nil {
 			t.Fatal(err)
 		}
