@@ -54,7 +54,7 @@ end 4s`)
 			if gap := f[3].From - f[2].HealedAt; !about(gap, 0) || slices.Equal(f[3].Nodes, f[2].Nodes) {
 				t.Errorf("the pause hit %v %v after the heal of %v, want another node at once", f[3].Nodes, gap, f[2].Nodes)
 			}
-			if gap := f[4].From - f[3].From; !about(gap, 300*time.Millisecond) || !strings.Contains(f[4].Evidence.Says, "saw no leader within 300ms") {
+			if gap := f[4].From - f[3].From; !about(gap, 300*time.Millisecond) || !strings.Contains(f[4].Evidence.Says, "no leader was seen within 300ms") {
 				t.Errorf("the last fault began %v after the pause, and its evidence says %q; want 300ms, and that its event did not happen", gap, f[4].Evidence.Says)
 			}
 		})
