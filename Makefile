@@ -124,9 +124,11 @@ test: ## run the short tests, without root or Docker; Go's cache skips unchanged
 test-all: recent-go ## run every test once; needs root and Docker
 	@.ci/all
 
-# The race detector needs a C compiler. It checks only the packages that use many goroutines.
-test-race: ## run the short tests with the race detector
-	CGO_ENABLED=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
+# The race detector needs a C compiler. It checks the packages that use many goroutines: raftd's request path with its long tests too.
+RACING := ./node ./node/client ./node/transport ./node/internal/driver ./node/internal/server ./node/internal/watch
+test-race: ## run the concurrent packages with the race detector
+	CGO_ENABLED=1 go test -count=1 -vet=off -timeout 30m -race $(RACING)
+	CGO_ENABLED=1 go test -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests
 	@kubectl version >/dev/null 2>&1 || { echo "kubectl is not installed, or reaches no cluster. Start a cluster with kind, k3d or minikube,"; \
