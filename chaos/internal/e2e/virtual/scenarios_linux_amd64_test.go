@@ -98,7 +98,7 @@ func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
 	for name, system := range map[string]string{"raftd": "raftd", "example": storeWithClassicBugs} {
 		t.Run(name, func(t *testing.T) {
 			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
-			counts := regexp.MustCompile(`(\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
+			counts := regexp.MustCompile(`finished the list: (\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
 			if code != verdict.ExitPass || counts == nil {
 				t.Fatalf("seed 1: got the exit code %d, want PASS and the list: %s", code, said)
 			}
