@@ -21,7 +21,8 @@ VALUE_FIELD = ''  # in the JSON reply to a get; '' takes the whole body
 CONFIRMED = r'^20[014] ($|\{"status":"ok")'  # the write is committed
 MISMATCH = r'^412'  # the cas found another value
 NO_KEY = r'^404 ($|no such key|.*key_not_found)'  # the key does not exist
-NOT_EXECUTED = r'^(30[78] |(429|503) .*"definite":true)'  # the request will never take effect, so it may go to the node that the reply names
+NOT_EXECUTED = r'^(429|503) .*"definite":true'  # the request will never take effect, so it may go to the node that the reply names
+NOT_LEADER = r'^(30[78]|421) '  # the same, because only the leader serves the request
 UNKNOWN = r''  # the request may or may not take effect; only needed for a 2xx
 
 # The rest fits most stores.
@@ -85,11 +86,14 @@ class Reply:
         return value
 
     def meaning(self, **patterns):
-        """Returns the name of the setting that matches, or None. NOT_EXECUTED and UNKNOWN apply to every request."""
-        patterns.update(NOT_EXECUTED=NOT_EXECUTED, UNKNOWN=UNKNOWN)
+        """Returns the name of the setting that matches, or None. NOT_EXECUTED, NOT_LEADER and UNKNOWN apply to every request."""
+        refusal = {"NOT_LEADER": NOT_LEADER} if self.matches(NOT_LEADER) else {"NOT_EXECUTED": NOT_EXECUTED}  # both may match
+        patterns.update(refusal, UNKNOWN=UNKNOWN)
         names = [name for name, pattern in patterns.items() if self.matches(pattern)]
         if len(names) > 1:
             raise Undeclared(f"{' and '.join(names)} match the same reply, so narrow one of them: {self}")
+        if names == ["NOT_LEADER"]:
+            raise NotExecuted(f"read-only: {self}")
         if names == ["NOT_EXECUTED"]:
             raise NotExecuted(self)
         if names == ["UNKNOWN"]:
@@ -199,11 +203,12 @@ async def status(op):
 
 
 async def send_to_leader(op, request, headers={}):
-    """Resends a request only after a reply that is declared as NOT_EXECUTED."""
+    """Resends a request only after a reply that is declared as NOT_EXECUTED or NOT_LEADER."""
     tried = []
     while True:
         reply = await send(op, request, headers)
-        if not reply.matches(NOT_EXECUTED) or any(map(reply.matches, [CONFIRMED, MISMATCH, NO_KEY, UNKNOWN])):
+        is_refused = reply.matches(NOT_EXECUTED) or reply.matches(NOT_LEADER)
+        if not is_refused or any(map(reply.matches, [CONFIRMED, MISMATCH, NO_KEY, UNKNOWN])):
             return reply
 
         tried.append(op["endpoint"])

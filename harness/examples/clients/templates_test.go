@@ -169,7 +169,8 @@ const (
 	usualConfirmed   = `'^20[014] ($|\{"status":"ok")'`
 	usualMismatch    = `'^412'`
 	usualNoKey       = `'^404 ($|no such key|.*key_not_found)'`
-	usualNotExecuted = `'^(30[78] |(429|503) .*"definite":true)'`
+	usualNotExecuted = `'^(429|503) .*"definite":true'`
+	usualNotLeader   = `'^(30[78]|421) '`
 )
 
 func TestTheTemplatesFindTheLeaderAmongTheEndpoints(t *testing.T) {
@@ -184,6 +185,17 @@ func TestTheTemplatesFindTheLeaderAmongTheEndpoints(t *testing.T) {
 		{"get", "500 node is not the leader", failed + `,"error":"status 500 node is not the leader"`, ""},
 		{"put", "307 |Location: http://n7:8000/k", failed, ""},
 		{"put", "307 |Location: http://n1:8000/k", failed, ""},
+	})
+}
+
+func TestTheTemplatesReportOnlyTheDeclaredRefusalOfAFollowerAsReadOnly(t *testing.T) {
+	inBothTemplates(t, []string{usualNotLeader, "'^(30[78]|421) |standby'"}, []exchange{
+		{"put", "421 ", failed + `,"error":"read-only: status 421"`, ""},
+		{"get", "307 |Location: http://n7/k", failed + `,"error":"read-only: status 307 http://n7/k"`, ""},
+		{"put", `503 standby "definite":true`, failed + `,"error":"read-only: status 503 standby \"definite\":true"`, ""},
+		{"put", `503 "definite":true`, failed + `,"error":"status 503 \"definite\":true"`, ""},
+		{"put", "421 |Leader: n2", succeeded + `,"endpoint":"N2"`, ""},
+		{"put", `200 {"status":"ok","role":"standby"}`, asks, ""},
 	})
 }
 

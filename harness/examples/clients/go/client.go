@@ -42,18 +42,19 @@ const (
 
 	// What the replies mean: regular expressions for the status code and the body, such as "503 no leader". A reply means only what you
 	// declare here. After any other reply to a write, the outcome is unknown; if it is a 2xx, the lab stops and asks.
-	confirmed   = `^20[014] ($|\{"status":"ok")`           // the write is committed
-	mismatch    = `^412`                                   // the cas found another value
-	noKey       = `^404 ($|no such key|.*key_not_found)`   // the key does not exist
-	notExecuted = `^(30[78] |(429|503) .*"definite":true)` // the request will never take effect, so it may go to the node that the reply names
-	unknown     = ``                                       // the request may or may not take effect; only needed for a 2xx
+	confirmed   = `^20[014] ($|\{"status":"ok")`         // the write is committed
+	mismatch    = `^412`                                 // the cas found another value
+	noKey       = `^404 ($|no such key|.*key_not_found)` // the key does not exist
+	notExecuted = `^(429|503) .*"definite":true`         // the request will never take effect, so it may go to the node that the reply names
+	notLeader   = `^(30[78]|421) `                       // the same, because only the leader serves the request
+	unknown     = ``                                     // the request may or may not take effect; only needed for a 2xx
 )
 
 // The rest fits most stores.
 
 var (
 	matchers = map[string]func(reply) bool{"confirmed": matcher(confirmed), "mismatch": matcher(mismatch), "noKey": matcher(noKey),
-		"notExecuted": matcher(notExecuted), "unknown": matcher(unknown)}
+		"notExecuted": matcher(notExecuted), "notLeader": matcher(notLeader), "unknown": matcher(unknown)}
 
 	roles       = map[string]string{"true": "leader", "false": "follower"} // add yours if they are numbers
 	rolePrefix  = regexp.MustCompile(`^state|.*\.`)                        // as in StateLeader and Role.LEADER
@@ -224,12 +225,13 @@ func (op *operation) status() (state map[string]any, quoted string, err error) {
 	return state, r.String(), nil
 }
 
-// sendToLeader resends a request only after a reply that is declared as notExecuted.
+// sendToLeader resends a request only after a reply that is declared as notExecuted or notLeader.
 func (op *operation) sendToLeader(request, ifMatch string) (reply, error) {
 	tried := map[string]bool{}
 	for {
 		r, err := op.send(request, ifMatch)
-		if err != nil || !matchers["notExecuted"](r) || len(r.matching("confirmed", "mismatch", "noKey", "unknown")) > 0 {
+		isRefused := len(r.matching("notExecuted", "notLeader")) > 0
+		if err != nil || !isRefused || len(r.matching("confirmed", "mismatch", "noKey", "unknown")) > 0 {
 			return r, err
 		}
 
@@ -369,14 +371,22 @@ func (r reply) matching(settings ...string) (names []string) {
 	return names
 }
 
-// meaning returns the one of the settings that matches, or "". A match of notExecuted or unknown, which apply to every request, is an error.
+// meaning returns the one of the settings that matches, or "". A match of notExecuted, notLeader or unknown, which apply to every
+// request, is an error.
 func (r reply) meaning(settings ...string) (string, error) {
-	names := r.matching(append(settings, "notExecuted", "unknown")...)
+	refusal := "notExecuted"
+	if matchers["notLeader"](r) { // both may match
+		refusal = "notLeader"
+	}
+
+	names := r.matching(append(settings, refusal, "unknown")...)
 	switch {
 	case len(names) == 0:
 		return "", nil
 	case len(names) > 1:
 		return "", undeclared(strings.Join(names, " and ")+" match the same reply, so narrow one of them", r)
+	case names[0] == "notLeader":
+		return "", failure("read-only: " + r.String())
 	case names[0] == "notExecuted":
 		return "", failure(r.String())
 	case names[0] == "unknown":
