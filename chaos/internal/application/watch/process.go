@@ -105,12 +105,16 @@ var (
 	goBug = regexp.MustCompile(`^panic: (runtime error: |interface conversion: |assignment to entry in nil map|` +
 		`(send on|close of) (closed|nil) channel|sync: )|^fatal error: (concurrent map |all goroutines are asleep|stack overflow|sync: )`)
 	nativeBug = regexp.MustCompile(`^(Assertion |SUMMARY: \w+Sanitizer)`)
+
+	// AddressSanitizer says ABORTING only if a report ends the process. It doesn't for a leak, or with halt_on_error=0.
+	fatalAddressReport   = regexp.MustCompile(`(?s)^SUMMARY: AddressSanitizer: .*==\d+==ABORTING`)
+	sanitizerLacksMemory = regexp.MustCompile(`^SUMMARY: \w+Sanitizer: (out-of-memory|rss-limit-exceeded)`)
 )
 
 // fatalBug quotes the bug for which a runtime has ended a process. It is empty if the program may have chosen to exit.
 func fatalBug(exit containers.Exit) string {
-	const goPanic, abort = 2, 128 + int(syscall.SIGABRT)
-	if exit.Code != goPanic && exit.Code != abort {
+	const addressSanitizer, goPanic, abort = 1, 2, 128 + int(syscall.SIGABRT)
+	if !slices.Contains([]int{addressSanitizer, goPanic, abort}, exit.Code) {
 		return ""
 	}
 
@@ -120,7 +124,10 @@ func fatalBug(exit containers.Exit) string {
 	}
 
 	last := reports[len(reports)-1] // the process has survived the others
-	if goBug.MatchString(last.First) || exit.Code == abort && nativeBug.MatchString(last.Message) {
+	isOfGo := exit.Code != addressSanitizer && goBug.MatchString(last.First)
+	isNative := exit.Code == abort && nativeBug.MatchString(last.Message) ||
+		exit.Code == addressSanitizer && fatalAddressReport.MatchString(exit.Log[last.Offset:])
+	if isOfGo || isNative && !sanitizerLacksMemory.MatchString(last.Message) {
 		return strconv.Quote(application.Shorten(last.Message))
 	}
 	return ""

@@ -124,6 +124,24 @@ func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
 	}
 }
 
+func TestExitCode1IsACrashOnlyIfAddressSanitizerHasEndedTheProcessForABug(t *testing.T) {
+	const freed = "SUMMARY: AddressSanitizer: heap-use-after-free log.c:8 in log_get\nShadow bytes around the buggy address:\n"
+	const aborting = "==7==ABORTING\n"
+
+	for log, crashes := range map[string]bool{
+		freed + aborting:        true,
+		freed + "no database\n": false,
+		"SUMMARY: AddressSanitizer: 8 byte(s) leaked in 1 allocation(s).\n":       false,
+		"SUMMARY: AddressSanitizer: out-of-memory log.c:8 in malloc\n" + aborting: false,
+		"SUMMARY: UndefinedBehaviorSanitizer: undefined-behavior log.c:8:3\n":     false,
+		"panic: runtime error: integer divide by zero\n":                          false,
+	} {
+		if bug := fatalBug(containers.Exit{Code: 1, Log: log}); (bug != "") != crashes {
+			t.Errorf("after %q, the bug is %q", log, bug)
+		}
+	}
+}
+
 func TestARecoveryWithinTheLimitIsMeasured(t *testing.T) {
 	const took = 12 * time.Second
 	for name, p := range map[string]*project{
