@@ -156,7 +156,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	nodes.Raftd = o.Raftd
 	var err error
 	if c.started {
-		err = c.startProject(ctx, o, nodes, tell)
+		err = c.startProject(ctx, o, &nodes, tell)
 	} else if len(o.Spares) > 0 {
 		return nil, errSparesOfCopy
 	} else if o.Disks {
@@ -238,7 +238,7 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
-func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
+func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Adoption, tell func(describe)) error {
 	private, err := c.makePrivate(ctx, o)
 	if err != nil {
 		return err
@@ -247,7 +247,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if _, err := nodes.Select(config.names()); err != nil {
 		return err
 	}
-	if err := docker.Record(ctx, nodes); err != nil {
+	if err := docker.Record(ctx, *nodes); err != nil {
 		return err
 	}
 
@@ -280,31 +280,31 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return errNoSubnet
 	} else if err != nil && o.Application { // only a subnet of the user's project can be in the way
 		if err := c.createElsewhere(ctx, config, err); err != nil {
-			return errors.Join(err, c.awaitCreations(ctx, config, nodes))
+			return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
 		}
 	} else if err != nil {
 		if subnetTaken(err) { // the client of a cluster may know the addresses of the nodes, so they cannot move
 			err = subnetInUse(err)
 		}
-		return errors.Join(err, c.awaitCreations(ctx, config, nodes))
+		return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
 	}
 
 	if !o.Application {
-		err = c.publishPorts(ctx, config, nodes)
+		err = c.publishPorts(ctx, config, *nodes)
 		if err != nil {
-			return errors.Join(err, c.awaitCreations(ctx, config, nodes))
+			return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
 		}
 	}
 
 	if len(private.copies) > 0 {
 		tell(fixed("copying the writable bind mounts"))
-		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
+		if err := docker.FillVolumes(ctx, *nodes, private.copies); err != nil {
 			return err
 		}
 	}
 	if o.Disks {
 		tell(fixed("moving the nodes' volumes to simulated disks"))
-		if err := docker.PutOnDisks(ctx, nodes); err != nil {
+		if err := docker.PutOnDisks(ctx, *nodes); err != nil {
 			return err
 		}
 	}
@@ -321,7 +321,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 
 	if o.Application && c.listener != nil { // after settle, which creates the networks again
 		tell(fixed("starting to monitor the connections between containers"))
-		if c.closeTap, err = docker.StartTap(ctx, nodes, c.listener); err != nil {
+		if c.closeTap, err = docker.StartTap(ctx, *nodes, c.listener); err != nil {
 			c.listener.Tapped(nil, err)
 		}
 	}

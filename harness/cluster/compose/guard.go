@@ -17,7 +17,7 @@ import (
 type hostWatcher interface{ WatchHost(check func() error) }
 
 // guardHost blocks the copy's connections to the host, however it learns the address. It must precede the start of the first container.
-func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes docker.Adoption) error {
+func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.Adoption) error {
 	allowed := projectcopy.AllowedServices(p.project)
 	guarded := sets.Except(p.Services, allowed)
 	if len(guarded) == 0 {

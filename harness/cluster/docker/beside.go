@@ -46,6 +46,9 @@ func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (c
 	if err == nil {
 		_, err = c.engine.api.ContainerStart(ctx, id, client.ContainerStartOptions{})
 	}
+	if err == nil {
+		err = c.guard.exempt(ctx, found.Config.Labels[composeService])
+	}
 	if err != nil {
 		return nil, fmt.Errorf("docker: start a container beside %s: %w", name, late(err))
 	}

@@ -6,7 +6,7 @@ import "net/netip"
 type HostGuard struct {
 	Bridges []string     `json:"bridges"` // the copy's networks
 	Hosts   []netip.Addr `json:"hosts"`   // blocked in addition to the Docker host's own addresses
-	Sources []netip.Addr `json:"sources"` // the only containers to block; empty means all
+	Exempt  []netip.Addr `json:"exempt"`  // the only containers that may pass; a further cut adds to them
 	Ports   []uint16     `json:"ports"`   // stay open
 }
 

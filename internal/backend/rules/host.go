@@ -114,6 +114,7 @@ func addGuardTable(conn *nftables.Conn, family nftables.TableFamily, guard conta
 	table := conn.AddTable(&nftables.Table{Name: hostTablePrefix + guard.Bridges[0], Family: family})
 	chain := conn.AddChain(&nftables.Chain{Name: "guard", Table: table, Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityMangle})
+	conn.FlushChain(chain) // a further cut replaces the rules in one transaction, and keeps the sets
 
 	// The destination follows the source in both IP headers: see Address.
 	addressType, sourceOffset := nftables.TypeIP6Addr, uint32(8)
@@ -147,9 +148,7 @@ func addGuardTable(conn *nftables.Conn, family nftables.TableFamily, guard conta
 	}
 	addLookup("hosts", addressType, addressElements(guard.Hosts, family), expr.Lookup{SourceRegister: hostRegister})
 	addLookup("open", nftables.TypeInetService, portElements(guard.Ports), expr.Lookup{SourceRegister: portRegister, Invert: true})
-	if len(guard.Sources) > 0 {
-		addLookup("sources", addressType, addressElements(guard.Sources, family), expr.Lookup{SourceRegister: sourceRegister})
-	}
+	addLookup("exempt", addressType, addressElements(guard.Exempt, family), expr.Lookup{SourceRegister: sourceRegister, Invert: true})
 
 	blocked := &nftables.Set{Name: blockedSet, KeyType: nftables.MustConcatSetType(addressType, addressType, nftables.TypeInetService), Dynamic: true}
 	addSet(blocked, nil)
