@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness/workload"
@@ -47,7 +46,7 @@ If the history is truncated or has changed since the run, export still prints it
 
 			var windows []linearizability.Window
 			for _, f := range run.Faults {
-				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, humanize.Fault(f.Name())), From: f.From, To: f.To})
+				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, f.Name()), From: f.From, To: f.To})
 			}
 			if !slices.ContainsFunc(run.History.Operations, func(op linearizability.Operation) bool { return key == "" || op.Key == key }) {
 				return usage("--key %q: the history has no operation on this key", key)

@@ -46,7 +46,7 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Long: `Adds an x-raftlab section to the compose file in FOLDER (default: the current directory), then tries it on a private copy of the
 project. Your own containers and data are left alone. Run init again after any edit: once the section exists, it only tests it.
 
-A project is tested as a cluster if its files show replication, if it contains only databases, or if you pass --nodes. Anything else is
+A project is tested as a cluster if its configuration indicates replication, if it contains only databases, or if you pass --nodes. Anything else is
 tested as an application (see raftlab help applications). A cluster needs a client:
 
   an HTTP API         no code: describe its requests under http, and init adds what the replies mean

@@ -41,7 +41,7 @@ var HTTP = []HTTPField{
 	{Field{"status", "Returns what a node knows about itself. Needs `role` and `term`.", "GET /status"}, Request},
 	{Field{"status-port", "The status port, if it differs from the client port; or one per node, as in `n1=9001,n2=9002`.", "9000"}, Text},
 	{Field{"role", "`leader`, `follower`, `candidate` or `learner`, also as in `StateLeader`; or `true` for the leader.", "raft.state"}, Path},
-	{Field{"roles", "How the status encodes each role, such as a number; separate several values with commas.", "{follower: 0, candidate: 1, leader: 2}"}, Pairs},
+	{Field{"roles", "The status value for each role, for example a number; separate several values with commas.", "{follower: 0, candidate: 1, leader: 2}"}, Pairs},
 	{Field{"term", "The term.", "raft.term"}, Path},
 	{Field{"commit", "The commit index.", "commitIndex"}, Path},
 	{Field{"applied", "The index of the last applied entry.", "lastApplied"}, Path},

@@ -42,7 +42,7 @@ func lockAndRun(s *session) error {
 	s.flags.DurationVar(&l.ttl, "ttl", 15*time.Second, "how long the lock stays held after its holder dies or is partitioned")
 	s.flags.DurationVar(&s.timeout, "timeout", 0, "how long to wait for the lock (default forever, or 10s with --no-wait)")
 	s.flags.BoolVar(&l.noWait, "no-wait", false, "fail immediately if the lock is held")
-	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "how long leftover processes get before SIGTERM, and again before SIGKILL")
+	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "time to wait before sending SIGTERM to leftover processes, and again before SIGKILL")
 	return s.run("NAME -- COMMAND ARGS...", 2, math.MaxInt, l.run)
 }
 
