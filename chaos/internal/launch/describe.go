@@ -33,7 +33,7 @@ func (p *Plan) Title() string {
 	}
 
 	text := fmt.Sprintf("run     %s  seed=%d  workload %s  %s  %s  %s  %s", p.Scenario, p.Schedule.Seed, p.Workload, p.backend.describe(p),
-		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key")+" at a time", where)
+		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "active key"), where)
 	if p.adapter.folder != nil {
 		text += "  system " + p.open("", "").Name()
 	} else if p.System != raftd.name && p.System != "" {
