@@ -46,7 +46,7 @@ func TestAStaleReadBeforeABusyLoopIsAFinding(t *testing.T) {
 	t.Parallel()
 
 	code, said := huntWithLoop(t, "--node-env", "MISTAKE=local-read")
-	if code != verdict.ExitFail || !strings.Contains(said, "stale data") {
+	if code != verdict.ExitFail || !strings.Contains(said, "served a stale read") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 	}
 }
