@@ -35,7 +35,7 @@ func TestAFaultHasOneVerdictAsALineAndAsAnActionOrPackageChainSaysWhyNot(t *test
 	testenv.Long(t)
 	t.Parallel()
 
-	comment, err := os.ReadFile("../../../fault/chain/doc.go")
+	comment, err := os.ReadFile("../../fault/chain/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
