@@ -124,13 +124,13 @@ func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 	}
 }
 
-// Porcupine must try each subset of the writes of unknown outcome, before it knows that none explains the read.
+// All appends have an even length, and the read an odd one. A search must try each subset of the appends before it knows that none fits.
 func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 	needsUlimit(t)
 	testenv.Long(t)
-	rows := "op,value,call,return\nget," + strings.Repeat("v", 41) + ",50,51\n"
+	rows := "op,value,call,return\nget," + strings.Repeat("v", 801) + ",50,51\n"
 	for i := range 40 {
-		rows += fmt.Sprintf("append,v,%d,\n", i+1)
+		rows += fmt.Sprintf("append,%s,%d,\n", strings.Repeat("vv", i+1), i+1)
 	}
 	path := savedHistory(t, rows, t.TempDir(), "open.csv")
 

@@ -193,7 +193,7 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	node := `"State": {"Running": true, "StartedAt": "2026-01-01T00:00:00Z"}, "HostConfig": {"PortBindings": {%s}}, "Config": {}}`
 	const port = `"7000/tcp": [{"HostPort": "7000"}]`
 	docker := fakeDocker(t, map[string]string{
-		"/images/raftlab/node:lab/json": `{"Id": "image"}`,
+		"/images/agent/json": `{"Id": "image"}`,
 		"/containers/json?com.docker.compose.project=shop": `[{"Id": "c1", "Labels": {"com.docker.compose.service": "db1"}},
 			{"Id": "c2", "Labels": {"com.docker.compose.service": "db2"}}, {"Id": "c3", "Labels": {"com.docker.compose.service": "web"}}]`,
 		"/containers/json?com.docker.compose.project=busy": `[{"Id": "c1", "Labels": {"com.docker.compose.service": "db1"}}]`,
@@ -204,6 +204,8 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		"/containers/c3/json":                              `{"Id": "c3", ` + fmt.Sprintf(node, ""),
 		"/volumes?raftlab.project=busy":                    fmt.Sprintf(`{"Volumes": [{"Name": "record", "Labels": {"raftlab.run": "other-run", "raftlab.owner": %q}}]}`, scratch.Owner()),
 	})
+	docker = append(docker, "RAFTLAB_IMAGE=agent") // or the lab would build its own
+
 	for _, c := range []struct {
 		args, want string
 		code       int

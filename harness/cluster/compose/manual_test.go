@@ -79,11 +79,11 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 		fault, effect string // the effect as `raftlab fault status` shows it
 		db2, db3      string // errors of puts
 	}{
-		{"reset db2 db1", "disturbed db2 → db1: ", "connection reset by peer", ""},
-		{"truncate db3 from=db1 after=50B direction=in", "disturbed db1 → db3: ", "", "EOF"},
-		{"reset db2 from=clients", "disturbed clients → db2: ", "connection reset by peer", ""},
-		{"loss db2 from=db1 loss=99% port=8000", "disturbed db2 → db1: ", "deadline exceeded", ""},
-		{"loss db2 from=db1 loss=99% port=9000", "disturbed db2 → db1: 0 packets", "", ""},
+		{"reset db2 db1", "degraded db2 → db1: ", "connection reset by peer", ""},
+		{"truncate db3 from=db1 after=50B direction=in", "degraded db1 → db3: ", "", "EOF"},
+		{"reset db2 from=clients", "degraded clients → db2: ", "connection reset by peer", ""},
+		{"loss db2 from=db1 loss=99% port=8000", "degraded db2 → db1: ", "deadline exceeded", ""},
+		{"loss db2 from=db1 loss=99% port=9000", "degraded db2 → db1: 0 packets", "", ""},
 	} {
 		b.inject(c.fault)
 		for node, want := range map[string]string{"db2": c.db2, "db3": c.db3} {

@@ -1,8 +1,8 @@
 package containers
 
 import (
+	"crypto/rand"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -60,7 +60,7 @@ func startRunningCluster(t *testing.T) runningCluster {
 		t.Fatal(err)
 	}
 
-	c := runningCluster{t, fmt.Sprintf("raftlab-test-members%d", os.Getpid()), t.TempDir()}
+	c := runningCluster{t, "raftlab-test-" + strings.ToLower(rand.Text()[:8]), t.TempDir()}
 	e2e.WriteFiles(t, c.dir, map[string]string{"docker-compose.yml": fmt.Sprintf(tokenCluster, image), "token": "a-token-for-this-test"})
 	t.Cleanup(func() { c.compose("down -v --remove-orphans") })
 	c.compose("up -d")
