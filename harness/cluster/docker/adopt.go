@@ -257,8 +257,12 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 	if name != found.Config.Labels[composeService] { // the service has several containers, so only the container's own name is unique
 		host = strings.TrimPrefix(found.Name, "/")
 	}
-	_, raftd := raftdIn(found)
-	c.Put(harness.Node{Name: name, Address: cmp.Or(raftd.Advertised(found.Config.Hostname), fmt.Sprintf("%s:%d", host, n.port))})
+	address := fmt.Sprintf("%s:%d", host, n.port)
+	if !a.Portless { // a survey reads the selected port from the address
+		_, raftd := raftdIn(found)
+		address = cmp.Or(raftd.Advertised(found.Config.Hostname), address)
+	}
+	c.Put(harness.Node{Name: name, Address: address})
 	return nil
 }
 
