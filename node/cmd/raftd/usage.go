@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-const overview = `Example:
+const overview = `raftd runs one node of a replicated key-value store, and doubles as its command-line client.
+
+Example:
   $ raftd --port 8000                        # bootstrap a single-node cluster
   $ raftd --port 8001 --join 127.0.0.1:8000  # add a second node
   $ raftd put greeting hello
-
-raftd runs one node of a replicated key-value store, and doubles as its command-line client.
 
 Usage:
 ` + usage + `
