@@ -28,7 +28,7 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--shard 1/4 --kubernetes x":  "cannot be used with --kubernetes",
 		"--outside db":                "only apply to an application",
 		"--not-promised long-cut":     "raftlab: --not-promised: long-cut applies only to applications",
-		"--seed x":                    `--seed "x" is not a whole number`,
+		"--seed x":                    `--seed "x" is not an integer`,
 		"--faults crsh":               `--faults: unknown fault "crsh"; use kill, `,
 		"--faults reorder":            "no fault is possible: reorder: ",
 		"--not-promised durabilty":    `--not-promised: "durabilty" is not a guarantee; did you mean durability?`,

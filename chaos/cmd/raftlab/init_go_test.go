@@ -64,8 +64,8 @@ func TestInitSaysNothingOfVirtualTimeForAKnownSystemWithoutGoSource(t *testing.T
 
 func TestInitInGoSaysWhatAnExistingSectionLacksForVirtualTime(t *testing.T) {
 	for fields, want := range map[string]string{
-		"client: c":                            "lacks go: ./db and go-client: ",
-		"client: c, go: ./db":                  "lacks go-client: ",
+		"client: c":                            "needs go: ./db and go-client: ",
+		"client: c, go: ./db":                  "needs go-client: ",
 		"client: c, go: ./db, go-client: c.go": "",
 	} {
 		dir := t.TempDir()
@@ -76,7 +76,7 @@ func TestInitInGoSaysWhatAnExistingSectionLacksForVirtualTime(t *testing.T) {
 			}
 		}
 		var said strings.Builder
-		if _, err := prepareFolder(&said, dir, initOptions{language: "go"}); err != nil || !strings.Contains(said.String(), want) || want == "" && strings.Contains(said.String(), "lacks") {
+		if _, err := prepareFolder(&said, dir, initOptions{language: "go"}); err != nil || !strings.Contains(said.String(), want) || want == "" && strings.Contains(said.String(), "x-raftlab needs") {
 			t.Errorf("%s: init said %q (error %v), want %q", fields, &said, err, want)
 		}
 	}

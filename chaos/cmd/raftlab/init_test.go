@@ -106,7 +106,7 @@ func TestInitStartsNoRunWithAClientThatReportsWrongOutcomes(t *testing.T) {
 		ends  bool
 		want  string
 	}{
-		"a wrong outcome":          {program.Claim{Text: "reports unknown", Wrong: "it reported failed", Required: true}, true, "found:  it reported failed"},
+		"a wrong outcome":          {program.Claim{Text: "reports unknown", Wrong: "it reported failed", Required: true}, true, "found: it reported failed"},
 		"a test that was not done": {program.Claim{Text: "reports unknown", Untested: "the connection is encrypted", Required: true}, false, "the connection is encrypted"},
 		"an honest client":         {program.Claim{Text: "reports unknown", Required: true}, false, "1 test passed against n1"},
 	} {

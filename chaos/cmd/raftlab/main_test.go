@@ -153,7 +153,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --keys 0", nil, verdict.ExitUsage, "--keys 0 must be from 1"},
 		{"run --rate 0", nil, verdict.ExitUsage, "--rate 0 must be from 0.01 to 100000"},
 		{"run --rate NaN", nil, verdict.ExitUsage, "--rate NaN must be from 0.01"},
-		{"run --backend podman", nil, verdict.ExitUsage, "none of auto, docker, process"},
+		{"run --backend podman", nil, verdict.ExitUsage, "must be one of auto, docker, process"},
 		{"run --mutant locl-read", nil, verdict.ExitUsage, `raftlab: planted bug "locl-read" does not exist; did you mean local-read?`},
 		{"run --mutant local-read --binary /usr/bin/true --backend process", nil, verdict.ExitUsage, "--mutant can't be used with --binary"},
 		{"run --faults crsh", nil, verdict.ExitUsage, `--faults: unknown fault "crsh"; use kill, `},

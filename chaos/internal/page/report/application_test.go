@@ -70,9 +70,9 @@ func TestThePageOfARunNamesAndDrawsTheStepThatIsToBlame(t *testing.T) {
 	r.Faults[0].Fault = application.FaultOf(strike)
 	r.Application.Trials = []steps.Trial{{Number: 1, Strike: strike, Struck: 1, Lines: []steps.Line{struck}}}
 	r.Application.Baseline = &application.Baseline{Steps: steps.Catalog{Requests: []steps.Request{{Lines: []steps.Line{usual}}}}}
-	r.Checks[0].Reason = "if COMMIT from api to db comes late: 4711"
+	r.Checks[0].Reason = "if COMMIT from api to db arrives late: 4711"
 
-	story := regexp.MustCompile(`(?s)is violated if COMMIT from api to db comes late.</h1>.*it printed: 4711.</p>.*` +
+	story := regexp.MustCompile(`(?s)is violated if COMMIT from api to db arrives late.</h1>.*it printed: 4711.</p>.*` +
 		`With the fault.*✕ held back for 2s.*Without the fault`)
 	if page := pageOfApplication(t, r); !story.MatchString(page) {
 		t.Errorf("the page lacks the step in its headline, the output alone in its lead, or the diagrams:\n%s", page)
