@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	const project = "services:\n  api: {image: app}\nx-raftlab:\n  variants: {typo: {load: {apy: ./buy.sh}}}\n"
 	if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(project), 0o644); err != nil {

@@ -66,7 +66,8 @@ func TestEachExampleUsesFlagsThatItsCommandHas(t *testing.T) {
 		c, _, _ := root.Find(words)
 		for _, example := range regexp.MustCompile(`(?m)^  raftlab (.*?)( -- | #|$)`).FindAllStringSubmatch(c.Example, -1) {
 			used, _, _ := root.Find(strings.Fields(example[1]))
-			for _, flag := range regexp.MustCompile(` --([a-z-]+)`).FindAllStringSubmatch(example[1], -1) {
+			unquoted := regexp.MustCompile(`'.*?'`).ReplaceAllString(example[1], "")
+			for _, flag := range regexp.MustCompile(` --([a-z-]+)`).FindAllStringSubmatch(unquoted, -1) {
 				if used.Flags().Lookup(flag[1]) == nil {
 					t.Errorf("the example raftlab %s has the unknown flag --%s", example[1], flag[1])
 				}

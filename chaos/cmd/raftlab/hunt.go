@@ -86,7 +86,7 @@ resumes from earlier hunts in --out.
 
 When it ends or is interrupted, a hunt writes summary.md, junit.xml and known.yml: what it found and how to reproduce it, what it tested,
 and what it did not cover. The exit code is 1 if there is a finding.`,
-		Example: `  raftlab hunt .                                  # the application in this directory
+		Example: `  raftlab hunt .                                  # an application
   raftlab hunt . --until list                     # a cluster, after raftlab init
   raftlab hunt --mutant local-read --until-fail   # raftd with a planted bug`,
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),

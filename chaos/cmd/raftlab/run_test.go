@@ -194,7 +194,7 @@ func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 			t.Errorf("a line of raftlab doctor has %d columns, want less than 120: %s", width, line)
 		}
 	}
-	for _, want := range []string{"CHECK", "Docker engine", "no Docker daemon", "start Docker", "process disks", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
+	for _, want := range []string{"CHECK", "no Docker daemon", "start Docker", "process disks", "CPUs and memory", "GiB", "free disk", "leftovers", "--backend process"} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("%q is missing in\n%s", want, got.stdout)
 		}
