@@ -76,6 +76,8 @@ func TestInterruptedMutationSuiteLeavesNoFiles(t *testing.T) {
 // If a layer could not run, the output must be `INCONCLUSIVE`, not `NOT FOUND`.
 func TestLayerThatCannotRunGivesNoResult(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	root, err := mutants.ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

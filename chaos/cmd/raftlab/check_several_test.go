@@ -93,6 +93,8 @@ func needsUlimit(t *testing.T) {
 func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
 	needsUlimit(t)
 	testenv.Long(t)
+	t.Parallel()
+
 	var rows strings.Builder
 	rows.WriteString("client,op,key,value,call,return\n")
 	for i := range 1_000_000 {
@@ -128,6 +130,8 @@ func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 	needsUlimit(t)
 	testenv.Long(t)
+	t.Parallel()
+
 	rows := "op,value,call,return\nget," + strings.Repeat("v", 801) + ",50,51\n"
 	for i := range 40 {
 		rows += fmt.Sprintf("append,%s,%d,\n", strings.Repeat("vv", i+1), i+1)

@@ -48,6 +48,8 @@ func TestTheCommandCheckJudgesARecordedHistoryAgain(t *testing.T) {
 // The missing part of an incomplete history could contain a violation, so the verdict must not be PASS.
 func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	text, err := os.ReadFile(planted(t, "honest"))
 	if err != nil {
 		t.Fatal(err)
@@ -222,6 +224,8 @@ func TestCommandsRefuseNamedPipesAndLinksInARunDirectory(t *testing.T) {
 // An incomplete history must not be exported without an error, because the missing part could contain a violation.
 func TestExportingAnIncompleteHistoryReportsAnError(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	for name, c := range map[string]struct {
 		change func(string) string
 		code   int

@@ -190,6 +190,8 @@ func TestCleanLeavesFaultsOpenIfTheAgentImageIsMissing(t *testing.T) {
 // The compose project shop has the nodes db1 and db2, and the service web, which has no port.
 func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	node := `"State": {"Running": true, "StartedAt": "2026-01-01T00:00:00Z"}, "HostConfig": {"PortBindings": {%s}}, "Config": {}}`
 	const port = `"7000/tcp": [{"HostPort": "7000"}]`
 	docker := fakeDocker(t, map[string]string{

@@ -54,6 +54,8 @@ func TestCheckPrintsItsVerdictForPrograms(t *testing.T) {
 
 func TestADrawingReplacesOnlyPages(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	dir := filepath.Join(t.TempDir(), "latest")
 	history, notes, page := filepath.Join(dir, "history.edn"), filepath.Join(dir, "notes.txt"), filepath.Join(dir, "page.html")
 	const text = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
@@ -83,6 +85,8 @@ func TestADrawingReplacesOnlyPages(t *testing.T) {
 
 func TestAHistoryCanComeFromAPipe(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	foreign := []byte(`[{"Type":"invoke","Process":0,"F":"write","Value":1},{"Type":"OK","Process":0,"F":"Write","Value":1},
 {"TYPE":"invoke","PROCESS":1,"F":"read"},{"TYPE":"ok","PROCESS":1,"F":"read","VALUE":1}]`)
 	own, err := os.ReadFile(planted(t, "stale-read"))

@@ -70,6 +70,8 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 // The client must not change the Go package of the user, and the run compiles it.
 func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	_, err := exec.LookPath("go")
 	testenv.Require(t, err)
 	dir, _ := userFolder(t)
@@ -173,6 +175,8 @@ func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
 
 func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	for text, want := range map[string]string{
 		"{services: {db: {image: redis}}}\n": `"x-raftlab": {"about":"Redis"`, "services: {db: {image: redis}}\n...\n": "\nx-raftlab:\n",
 	} {
@@ -188,6 +192,8 @@ func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
 
 func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	_, err := docker.FindImage(t.Context(), raftkv.DefaultImage)
 	testenv.Require(t, err)
 	dir, file := userFolder(t)

@@ -12,6 +12,8 @@ import (
 
 func TestTheManPageAndTheCompletionOfTheNodeHaveEachFlagOfEachCommand(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	share := t.TempDir()
 	if got := invoke(t, nil, "man", share, filepath.Join(filepath.Dir(lab), "raftd-lab")); got.code != 0 {
 		t.Fatalf("raftlab man ended with exit code %d:\n%s", got.code, got.stderr)

@@ -185,6 +185,8 @@ func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 
 func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
+
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "doctor")
 	if got.code != verdict.ExitEnvironment || got.stderr != "" {
 		t.Errorf("raftlab doctor without Docker: exit code %d, want %d; stderr %q, want none", got.code, verdict.ExitEnvironment, got.stderr)
