@@ -113,7 +113,7 @@ func TestAWrongOptionIsReportedBeforeTheClusterStarts(t *testing.T) {
 		"Pace.Election is -1s; it must not be negative":  {Pace: harness.Pace{Election: -time.Second}},
 		"Pace.Recovery is -2s; it must not be negative":  {Pace: harness.Pace{Recovery: -2 * time.Second}},
 		"Bounds.Leader is -1s; it must not be negative":  {Bounds: chaos.Bounds{Leader: -time.Second}},
-		"the unknown placeholder {peer}":   {System: &httpkv.System{Args: []string{"{listen}", "{peer}"}}},
+		"the unknown placeholder {peer}":                 {System: &httpkv.System{Args: []string{"{listen}", "{peer}"}}},
 		`workload "queue" needs clients that execute`:    {Workload: workload.Queues},
 		`workload "sessions" repeats writes, but store `: {Workload: workload.Sessions},
 	} {
