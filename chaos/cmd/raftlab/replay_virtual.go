@@ -103,6 +103,8 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 	case f.varied:
 		fmt.Fprintln(stdout, "the run differs because of the added arguments, environment variables or limits; "+
 			"if the failure is gone, search for it again with "+ownname.Command()+" hunt and these flags")
+	case result.Versions["raftlab"] != before.Versions["raftlab"]:
+		fmt.Fprintln(stdout, "the run differs, and another version of raftlab recorded the original")
 	default:
 		fmt.Fprintln(stdout, "the run differs although the binary is the same; "+
 			ownname.Command()+" run reports where a failing seed first diverges")
