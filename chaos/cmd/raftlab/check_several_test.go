@@ -132,9 +132,9 @@ func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	rows := "op,value,call,return\nget," + strings.Repeat("v", 801) + ",50,51\n"
+	rows := "op,value,call,return\nget," + strings.Repeat("v", 801) + ",500,501\n"
 	for i := range 40 {
-		rows += fmt.Sprintf("append,%s,%d,\n", strings.Repeat("vv", i+1), i+1)
+		rows += fmt.Sprintf("append,%s,%d,%d\n", strings.Repeat("vv", i+1), i+1, 600+i)
 	}
 	path := savedHistory(t, rows, t.TempDir(), "open.csv")
 

@@ -230,7 +230,7 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		}
 	}
 	got := invoke(t, docker, "run", "kill-leader", "kill-all", "--project", "busy", "--client", "cat")
-	if !strings.Contains(got.stdout, "kill-leader on busy: ENVIRONMENT") {
+	if !strings.Contains(got.stdout, "ENVIRONMENT kill-leader, kill-all: the test could not start: docker: compose project busy") {
 		t.Errorf("the table of the results does not contain the project busy:\n%s%s", got.stdout, got.stderr)
 	}
 	if got := invoke(t, docker, "fault", "pause", "db1", "--project", "busy"); got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "other-run") {

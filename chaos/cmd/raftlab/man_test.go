@@ -22,7 +22,7 @@ func TestTheManPageAndTheCompletionOfTheNodeHaveEachFlagOfEachCommand(t *testing
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"\nraftd \\- runs one node", "\n\\fB\\-\\-election\\fR duration\nshortest time", "\n.SH OPTIONS OF raftd backup\n",
+	for _, want := range []string{"\nraftd \\- runs one node", "\n\\fB\\-\\-election\\fR duration\nminimum election", "\n.SH OPTIONS OF raftd backup\n",
 		"\n.SH OPTIONS OF raftd lock\n", "\n\\fB\\-\\-overwrite\\fR"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page does not contain %q:\n%s", want, page)
