@@ -86,11 +86,13 @@ func (s *Store) GrowsData(command []byte) bool { return s.commandGrows(command, 
 
 func (s *Store) commandGrows(command []byte, withResult bool) bool {
 	var t *Txn
+	var identify func() fingerprint // hashes the values, so only a known idempotency key calls it
 	if kindOf(command) == kindTxn {
 		var err error
 		if t, err = DecodeTxn(command); err != nil {
 			return false
 		}
+		identify = t.fingerprint
 	} else {
 		c, err := Decode(command)
 		if err != nil {
@@ -98,12 +100,18 @@ func (s *Store) commandGrows(command []byte, withResult bool) bool {
 		}
 		step := Step{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType, TTL: c.TTL, KeepTTL: c.KeepTTL}
 		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{step}}
+		identify = func() fingerprint { return fingerprintOf(c) }
 	}
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if _, repeated := s.sessions.byKey.Get(t.IdempotencyKey); repeated {
+
+	// A retry adds nothing. Another request under the same key may: it takes effect if the key is evicted before its turn.
+	first, known := s.sessions.byKey.Get(t.IdempotencyKey)
+	if known && first.fingerprint == identify() {
 		return false
 	}
+
 	remembers := withResult && t.IdempotencyKey != ""
 	return s.grows(t.Then, remembers) || s.grows(t.Else, remembers)
 }

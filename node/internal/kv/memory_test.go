@@ -127,3 +127,21 @@ func TestDeletesWithIdempotencyKeysFreeTheRememberedResults(t *testing.T) {
 		t.Errorf("the results take %d bytes before the deletes and %d after them, want some and none", before, after)
 	}
 }
+
+func TestOnlyATrueRetryIsKnownToAddNothing(t *testing.T) {
+	put := func(key string) []byte {
+		command, err := Command{Op: Put, Key: key, ContentType: "text/plain", Value: []byte("v"), IdempotencyKey: "once"}.AppendBinary(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return command
+	}
+	s := New()
+	s.Apply(raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: put("a")})
+	remove, _ := Command{Op: Delete, Key: "a"}.AppendBinary(nil) // the command is valid
+	s.Apply(raft.Entry{Index: 2, Term: 1, Type: raft.EntryCommand, Data: remove})
+
+	if retry, other := s.Grows(put("a")), s.Grows(put("b")); retry || !other {
+		t.Errorf("the retry grows: %v, and another request under its key: %v; want false and true", retry, other)
+	}
+}

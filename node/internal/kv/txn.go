@@ -313,9 +313,13 @@ func prepareTxn(e raft.Entry) (write, error) {
 	}
 	w := write{txn: t, command: t.identity()}
 	if t.IdempotencyKey != "" {
-		// The head keeps this input different from that of fingerprintOf.
-		sum := sha256.Sum256(t.appendBody(t.head()))
-		w.identify(fingerprint(sum[:len(fingerprint{})]))
+		w.identify(t.fingerprint())
 	}
 	return w, nil
+}
+
+// fingerprint is fingerprintOf for a transaction. The head keeps the inputs of the two apart.
+func (t *Txn) fingerprint() fingerprint {
+	sum := sha256.Sum256(t.appendBody(t.head()))
+	return fingerprint(sum[:len(fingerprint{})])
 }
