@@ -195,7 +195,8 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	node := `"State": {"Running": true, "StartedAt": "2026-01-01T00:00:00Z"}, "HostConfig": {"PortBindings": {%s}}, "Config": {}}`
 	const port = `"7000/tcp": [{"HostPort": "7000"}]`
 	docker := fakeDocker(t, map[string]string{
-		"/images/agent/json": `{"Id": "image"}`,
+		"/images/raftlab/node:lab/json": `{"Id": "image"}`,
+		"/images/agent/json":            `{"Id": "image"}`,
 		"/containers/json?com.docker.compose.project=shop": `[{"Id": "c1", "Labels": {"com.docker.compose.service": "db1"}},
 			{"Id": "c2", "Labels": {"com.docker.compose.service": "db2"}}, {"Id": "c3", "Labels": {"com.docker.compose.service": "web"}}]`,
 		"/containers/json?com.docker.compose.project=busy": `[{"Id": "c1", "Labels": {"com.docker.compose.service": "db1"}}]`,
