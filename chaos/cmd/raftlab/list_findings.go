@@ -97,17 +97,17 @@ var symptomRows = [][]string{
 	{"never-written", "linearizable", "a value that no successful write explains"},
 	{"future-read", "linearizable", "a value that no successful write explains"},
 	{"conflicting-writes", "linearizable", "the writes and the final reads alone have no order"},
-	{"missed-write", "linearizable", "too little to tell"},
+	{"missed-write", "linearizable", "a read missed a write, which was either lost or only not yet visible"},
 	{"no-order-possible", "linearizable", "too little to tell"},
-	{"no-leader", "availability", "no connected node leads, and clients wait"},
+	{"no-leader", "availability", "no connected node is the leader, and clients wait"},
 	{"endless-elections", "availability", "a livelock: the terms rise during a stall, or during a fault that leaves the leader its majority"},
 	{"no-commit", "availability", "clients try each connected voter, and no write succeeds"},
 	{"refused-writes", "availability", "a kind of no-commit in which the leader refuses the writes"},
 	{"no-read", "availability", "writes succeed, and no read does"},
 	{"unserved-client", "availability", "a client tries all nodes, and none of its operations succeeds"},
 	{"refused-command", "availability", "the lab repeats a command, such as add, and it never succeeds"},
-	{"stuck-follower", "availability", "a member reaches its leader and is behind it, but its applied stands still, with or without further writes; " +
-		"or it gives no status, and its clients hang"},
+	{"stuck-follower", "availability", "a member reaches its leader and is behind it, but its applied index doesn't advance, " +
+		"with or without further writes; or it returns no status, and its clients hang"},
 }
 
 // patternRows has what the checkers of histories report, unless symptomRows is more precise.
