@@ -17,6 +17,10 @@ type Follow func(ctx context.Context, feed string, from calls.Watching, deliver 
 // buffered limits the messages that a Reader keeps, so that the node notices a slow reader.
 const buffered = 256
 
+// settle lets the goroutines of a stream do all that they can do now. The virtual clock advances only when they all wait, so a run doesn't
+// depend on where Go preempts them. The odd duration avoids a tie with another timer.
+func settle() { time.Sleep(9973 * time.Nanosecond) }
+
 // Reader has the stream of one client at one node. The zero value has no stream. It is not safe for concurrent use.
 type Reader struct {
 	last     int64 // the operation that has last read the stream
@@ -51,6 +55,7 @@ func (r *Reader) Watch(ctx context.Context, op linearizability.Operation, follow
 			return attempt.Failed("the stream has ended: %v", r.err)
 		}
 		messages = append(messages, m)
+		settle() // for the rest of a burst
 	case <-ctx.Done():
 	}
 	for range len(r.messages) {
@@ -84,6 +89,7 @@ func (r *Reader) Close() {
 		return
 	}
 	r.stop()
+	settle() // the connection closes before a full buffer reads on, because unread data makes it a reset
 	for range r.messages {
 	}
 	r.stop = nil

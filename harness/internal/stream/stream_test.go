@@ -3,7 +3,9 @@ package stream
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,5 +47,54 @@ func TestAStreamGoesOnOnlyAfterTheOperationThatLastReadIt(t *testing.T) {
 		if want := []calls.Number{0, 5, 6}; !slices.Equal(opened, want) {
 			t.Errorf("the reader opened streams after %v, want %v", opened, want)
 		}
+	})
+}
+
+func TestAWatchReturnsAWholeBurstAlthoughItsGoroutineIsPreempted(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // as in virtual time
+	synctest.Test(t, func(t *testing.T) {
+		const burst = 100
+		follow := func(ctx context.Context, _ string, _ calls.Watching, deliver func(...calls.Message)) error {
+			for position := range calls.Number(burst) {
+				deliver(calls.Message{Position: position + 1})
+				runtime.Gosched()
+			}
+			<-ctx.Done()
+			return nil
+		}
+		var r Reader
+		defer r.Close()
+
+		result := r.Watch(t.Context(), linearizability.Operation{ID: 1, Value: `{"after":0,"wait":20}`}, follow)
+		if got, err := calls.Parse[[]calls.Message](*result.Got); len(got) != burst {
+			t.Errorf("the watch returned %d of %d messages (error: %v)", len(got), burst, err)
+		}
+	})
+}
+
+func TestAFullStreamReadsNoFurtherBeforeItsConnectionCloses(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		var closed atomic.Bool
+		follow := func(ctx context.Context, _ string, _ calls.Watching, deliver func(...calls.Message)) error {
+			context.AfterFunc(ctx, func() { // as net/http does
+				for range 100 {
+					runtime.Gosched()
+				}
+				closed.Store(true)
+			})
+			for ctx.Err() == nil {
+				deliver(calls.Message{})
+			}
+			if !closed.Load() {
+				t.Error("the stream continued before its connection was closed")
+			}
+			return nil
+		}
+
+		var r Reader
+		r.Watch(t.Context(), linearizability.Operation{ID: 1, Value: `{"after":0,"wait":20}`}, follow)
+		synctest.Wait()
+		r.Close()
 	})
 }
