@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
@@ -19,8 +18,7 @@ type hostWatcher interface{ WatchHost(check func() error) }
 // guardHost blocks the copy's connections to the host, however it learns the address. It must precede the start of the first container.
 func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.Adoption) error {
 	allowed := projectcopy.AllowedServices(p.project)
-	guarded := sets.Except(p.Services, allowed)
-	if len(guarded) == 0 {
+	if len(sets.Except(p.Services, allowed)) == 0 {
 		return nil
 	}
 
@@ -30,12 +28,6 @@ func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.A
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("compose: block the copy's connections to your machine: %w", err)
-	}
-
-	for _, name := range guarded {
-		if slices.Contains([]string{"bridge", "default"}, p.project.Services[name].NetworkMode) {
-			c.limits = append(c.limits, fmt.Sprintf("the lab couldn't block connections from %s to your machine: it uses Docker's shared bridge", name))
-		}
 	}
 
 	c.blocked = func(ctx context.Context) error {

@@ -123,7 +123,8 @@ func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
 		`network_mode: shop_default`:                            "network_mode",
 		`network_mode: host`:                                    "host network",
 		`network_mode: "container:vpn"`:                         "outside the project",
-		`network_mode: bridge`:                                  "",
+		`network_mode: bridge`:                                  "shared bridge",
+		`network_mode: none`:                                    "",
 	} {
 		_, err := privateOf(t, t.TempDir(), "services: {api: {image: api, "+field+"}}")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -66,15 +66,61 @@ func RefuseHostAccess(project *types.Project, keepsPorts bool) error {
 		}
 	}
 	if len(refused) == 0 {
-		return nil
+		return refuseUnfiltered(project)
 	}
 
 	return hostRefusal(project, example+", so the test could change your own data", refused)
 }
 
 func hostRefusal(project *types.Project, why string, services []string) error {
-	line := xraftlab.HostAccess + ": " + strings.Join(append(AllowedServices(project), services...), ",")
-	return fmt.Errorf("%s; make that server a service of the project or, if the copy may use it, add this to x-raftlab: %s", why, line)
+	return fmt.Errorf("%s; make that server a service of the project or, if the copy may use it, add this to x-raftlab: %s",
+		why, lineThatAllows(project, services))
+}
+
+func lineThatAllows(project *types.Project, services []string) string {
+	return xraftlab.HostAccess + ": " + strings.Join(slices.Concat(AllowedServices(project), services), ",")
+}
+
+// refuseUnfiltered returns an error if the HostGuard cannot block a service that has no access to the host.
+func refuseUnfiltered(project *types.Project) error {
+	var refused []string
+	var example string
+	for _, name := range sets.Except(project.ServiceNames(), AllowedServices(project)) {
+		if network := unfilteredNetwork(project, name); network != "" {
+			example = cmp.Or(example, name+" uses "+network)
+			refused = append(refused, name)
+		}
+	}
+	if len(refused) == 0 {
+		return nil
+	}
+
+	return fmt.Errorf("%s, where the lab can't block its connections to your machine; "+
+		"remove its network_mode or, if the copy may use your machine's servers, add this to x-raftlab: %s", example, lineThatAllows(project, refused))
+}
+
+// unfilteredNetwork names the network of a service if the HostGuard, which matches the copy's bridges and source addresses, cannot tell
+// its packets from permitted ones. Otherwise it returns an empty string.
+func unfilteredNetwork(project *types.Project, name string) string {
+	for range project.Services { // a cycle of services must end too
+		mode := project.Services[name].NetworkMode
+		if mode == "bridge" || mode == "default" {
+			return "Docker's shared bridge"
+		}
+
+		owner, isShared := strings.CutPrefix(mode, types.ServicePrefix)
+		if !isShared {
+			owner = ServiceNamed(project, mode)
+		}
+		if owner == "" {
+			break
+		}
+		if slices.Contains(AllowedServices(project), owner) {
+			return "the network of " + owner
+		}
+		name = owner
+	}
+	return ""
 }
 
 // HostGuard returns the packet filter for what RefuseHostAccess cannot see, such as a LAN name or an address in a file.

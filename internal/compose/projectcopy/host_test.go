@@ -35,6 +35,45 @@ func TestAServiceThatNamesTheHostIsRefusedWithTheLineThatAllowsIt(t *testing.T) 
 	}
 }
 
+func TestAServiceThatThePacketFilterCannotBlockIsRefusedWithTheLineThatAllowsIt(t *testing.T) {
+	t.Parallel()
+	const others = `
+  vpn: {image: vpn, container_name: tunnel}
+  relay: {image: relay, network_mode: "service:vpn"}
+x-raftlab:
+  `
+	for mode, want := range map[string]string{
+		"bridge":           "api uses Docker's shared bridge",
+		"service:vpn":      "api uses the network of vpn",
+		"container:tunnel": "api uses the network of vpn",
+		"service:relay":    "api uses the network of relay",
+	} {
+		text := "services:\n  api: {image: api, network_mode: '" + mode + "'}" + others
+
+		refusal := fmt.Sprint(RefuseHostAccess(load(t, map[string]string{"compose.yaml": text + "host-access: vpn,relay"}), false))
+		_, line, _ := strings.Cut(refusal, "add this to x-raftlab: ")
+		if !strings.HasPrefix(refusal, want) || line != "host-access: vpn,relay,api" {
+			t.Errorf("%s: got %s", mode, refusal)
+		}
+
+		if err := RefuseHostAccess(load(t, map[string]string{"compose.yaml": text + line}), false); err != nil {
+			t.Errorf("%s, with the printed line: %v", mode, err)
+		}
+	}
+}
+
+func TestSidecarsOfServicesWithoutHostAccessAreAccepted(t *testing.T) {
+	t.Parallel()
+	text := "x-raftlab: {host-access: vpn}\nservices:\n  vpn: {image: vpn}\n"
+	for i := range 100 {
+		text += fmt.Sprintf("  api%d: {image: api}\n  sidecar%[1]d: {image: proxy, network_mode: 'service:api%[1]d'}\n", i)
+	}
+
+	if err := RefuseHostAccess(load(t, map[string]string{"compose.yaml": text}), false); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSettingsThatDoNotLeadToTheHostAreAccepted(t *testing.T) {
 	t.Parallel()
 	text := "services:\n  mock: {image: mock, networks: {default: {aliases: [host.lima.internal]}}}\n"
