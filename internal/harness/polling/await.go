@@ -213,7 +213,7 @@ func ReportsState(s harness.System) error {
 		return err
 	}
 	if _, ok := harness.Capability[harness.LeaderReporter](s); ok {
-		err = fmt.Errorf("%w: the nodes report only which of them leads", harness.ErrUnsupported)
+		err = fmt.Errorf("%w: the nodes report only which of them is the leader", harness.ErrUnsupported)
 	}
 	return err
 }

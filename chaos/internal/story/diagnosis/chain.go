@@ -154,7 +154,7 @@ func (t *trace) reignText(r chain.Reign, endsRound bool, until time.Duration) st
 	if len(t.reports) > 0 && r.Term > 0 {
 		term = fmt.Sprintf(" in term %d", r.Term)
 	}
-	leads := fmt.Sprintf("%s is the leader%s with %s", r.Leader, term, humanize.List(sets.Except(r.Majority, []string{r.Leader})))
+	leads := fmt.Sprintf("%s is the leader%s, backed by %s", r.Leader, term, humanize.List(sets.Except(r.Majority, []string{r.Leader})))
 	leads += t.logBefore(r.Leader, r.Elected)
 
 	switch {

@@ -171,7 +171,7 @@ func TestAStoryLeadsFromTheOldLeaderToTheWrongRead(t *testing.T) {
 		"1.000 s  a partition isolates n1",
 		"2.000 s  n2 is the leader in term 2",
 		"2.505 s  n2 (leader, term 2) acknowledges put k = b",
-		"2.605 s  n1 (leader, term 1) answers get k with a: wrong",
+		"2.605 s  n1 (leader, term 1) returns a for get k: wrong reply",
 	}
 	if !slices.Equal(d.StoryLines(), want) || d.Title != "A deposed leader served a stale read" {
 		t.Errorf("got %s:\n%s", d.Title, strings.Join(d.StoryLines(), "\n"))
@@ -185,7 +185,7 @@ func TestALongStoryKeepsItsProofsAndSaysWhatItLeavesOut(t *testing.T) {
 	}
 
 	lines := explained(t, run).StoryLines()
-	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "more events, including kill at n3"} {
+	for _, want := range []string{"acknowledges put k = b", "returns a for get k: wrong reply", "more events, including kill at n3"} {
 		if len(lines) != storyLinesMax+1 || !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %d lines with %q, got %q", storyLinesMax+1, want, lines)
 		}

@@ -167,7 +167,7 @@ func (c *incident) describeMiss(m miss) {
 	if m.proof.ID != m.write.ID {
 		c.proveOperation(m.proof, "")
 	}
-	c.proveOperation(m.wrong, ": wrong")
+	c.proveOperation(m.wrong, ": wrong reply")
 	c.quoteExchange("the wrong reply", m.wrong)
 	c.quoteExchange("the missed write", m.write)
 
@@ -213,7 +213,7 @@ func (c *incident) titleOfMiss(m miss) string {
 	case laterLeader:
 		return "A later leader missed an acknowledged write"
 	}
-	return "A reply missed an acknowledged write"
+	return "An acknowledged write was not visible to a later operation"
 }
 
 // proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
@@ -275,9 +275,9 @@ func request(op operation) string {
 func answer(op operation) string {
 	switch {
 	case isRead(op) && op.Got == nil:
-		return "answers " + request(op) + " with nothing"
+		return "returns no value for " + request(op)
 	case op.Got != nil:
-		return "answers " + request(op) + " with " + humanize.Shorten(*op.Got, valueMax)
+		return "returns " + humanize.Shorten(*op.Got, valueMax) + " for " + request(op)
 	case op.Kind == linearizability.CAS && !op.Swapped:
 		return "rejects " + request(op)
 	}

@@ -25,7 +25,7 @@ func TestAStaleReadBeforeAnyFaultStandsForTheLaterOnes(t *testing.T) {
 		}
 	}
 	d := Explain(run, first)
-	requireTold(t, d, "A read returned stale data", "0.515 s  n3 (follower, term 1) answers get k with a: wrong", "no fault was needed")
+	requireTold(t, d, "A read returned stale data", "0.515 s  n3 (follower, term 1) returns a for get k: wrong reply", "no fault was needed")
 	requireUntold(t, d, "partition")
 }
 
@@ -72,7 +72,7 @@ func TestTwoLeadersAreExplainedByTheVotes(t *testing.T) {
 		line string
 	}{
 		{votesTwice, secondVote, "n1 votes for n2 in term 2\n2.000 s  n2 is the leader in term 2\n2.101 s  n1 receives from n2: term=2"},
-		{votesTwice.with(injected(fault.Crash, "n1", 2200, 2300)), volatileVote, "n1 votes again in term 2, for n3: wrong"},
+		{votesTwice.with(injected(fault.Crash, "n1", 2200, 2300)), volatileVote, "n1 casts a second vote in term 2, for n3"},
 		{lateVote, oldVote, "n3, a candidate in term 2, receives n1's vote from term 1"},
 	} {
 		d := explained(t, c.run)
@@ -84,7 +84,7 @@ func TestTwoLeadersAreExplainedByTheVotes(t *testing.T) {
 }
 
 func TestAPreVoteIsNoSecondVote(t *testing.T) {
-	requireUntold(t, explained(t, withRequest(splitBrain(), 2400, "n3", "n1", "term=2 lastLogTerm=1 preVote=true")), "votes again")
+	requireUntold(t, explained(t, withRequest(splitBrain(), 2400, "n3", "n1", "term=2 lastLogTerm=1 preVote=true")), "casts a second vote")
 }
 
 func TestWithoutDecodedVotesAStorySaysSo(t *testing.T) {
@@ -196,7 +196,7 @@ func TestAnAcceptedSnapshotIsNoSecondVote(t *testing.T) {
 	named.Traffic.Messages[2].Name = "InstallSnapshot"
 
 	for _, run := range []Run{named, withRequest(splitBrain(), 2400, "n3", "n1", "term=2 lastLogTerm=1 leaderId=n3")} {
-		requireUntold(t, explained(t, run), "votes again")
+		requireUntold(t, explained(t, run), "casts a second vote")
 	}
 }
 

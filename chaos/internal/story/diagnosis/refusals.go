@@ -62,7 +62,7 @@ func (c *incident) describeRefusal(write operation) {
 	c.title = "A rejected write took effect"
 	c.prove(write.Call, node, "%s receives %s", withRole(node, c.before(write)), request(write))
 	c.prove(end(write), node, "the reply counts as a rejection, so the write must have no effect")
-	c.proveOperation(c.byID[c.Violation.Operations[0]], ": wrong")
+	c.proveOperation(c.byID[c.Violation.Operations[0]], ": wrong reply")
 	c.quoteExchange("the rejection", write)
 	c.quoteExchange("the wrong reply", c.byID[c.Violation.Operations[0]])
 }

@@ -34,7 +34,7 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 	requireTold(t, Explain(run, staleRead), "a partition isolates n1", "n2 is the leader (inferred)")
 
 	run.Timeline = record.TimelineOf(chainOf(reign("n1", 1, 100), reign("n2", 2, 2000)))
-	requireTold(t, Explain(run, staleRead), "n1 is the leader with n3, and is isolated at 0.900 s", "n2 is the leader with n3")
+	requireTold(t, Explain(run, staleRead), "n1 is the leader, backed by n3, and is isolated at 0.900 s", "n2 is the leader, backed by n3")
 
 	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: control.Interval{From: 3000 * ms, To: 5000 * ms}}
 	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is isolated at")
@@ -97,7 +97,7 @@ func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
 	requireTold(t, Explain(run, Violation{At: 1500 * ms}), "0.900 s  a partition isolates n1")
 
 	whole := Explain(run, Violation{At: 3000 * ms})
-	requireTold(t, whole, "0.100 s  a partition isolates n2\n0.100 s  n1 is the leader with n3, and is isolated at 0.900 s\n2.000 s  n2 is the leader")
+	requireTold(t, whole, "0.100 s  a partition isolates n2\n0.100 s  n1 is the leader, backed by n3, and is isolated at 0.900 s\n2.000 s  n2 is the leader")
 }
 
 func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {

@@ -135,5 +135,5 @@ func (c *incident) commitAround(write operation) string {
 	if moved == "" {
 		return ""
 	}
-	return fmt.Sprintf("around this write, %s reports %s", withRole(leader, *after.Status), moved)
+	return fmt.Sprintf("during this write, the status of %s changes: %s", withRole(leader, *after.Status), moved)
 }

@@ -84,7 +84,7 @@ func (c *incident) describeRivals() {
 
 	c.title = fmt.Sprintf("Two leaders in term %d", first.Term)
 	c.rival = second
-	c.prove(second.At, second.Node, "%s is the leader in term %d too: wrong", second.Node, second.Term)
+	c.prove(second.At, second.Node, "%s becomes a second leader in term %d", second.Node, second.Term)
 	c.nodes = append(c.nodes, first.Node)
 	c.beginAt(first.At - time.Second) // with its election
 
@@ -112,7 +112,7 @@ func (c *incident) proveDoubleVote(grants []grant) bool {
 		first := grants[at]
 		c.prove(first.at, first.voter, "%s votes for %s in term %d", first.voter, first.candidate, first.term)
 		c.proveReceived(first, second)
-		c.prove(second.at, second.voter, "%s votes again in term %d, for %s: wrong", second.voter, second.term, second.candidate)
+		c.prove(second.at, second.voter, "%s casts a second vote in term %d, for %s", second.voter, second.term, second.candidate)
 		c.votes = votedTwice | forgotVote.given(c.endsBetween(first.voter, first.at, second.at))
 		return true
 	}

@@ -172,7 +172,7 @@ func (s Scene) phases() []phase {
 			from = e.At
 		}
 
-		title := e.Node + " leads"
+		title := e.Node + " is the leader"
 		if e.Term > 0 {
 			title += fmt.Sprintf(" in term %d", e.Term)
 		}

@@ -131,10 +131,10 @@ func TestTheLogsOfFigure8ShowTheCommitAndTheOverwrite(t *testing.T) {
 	p.reply(3002, true)
 
 	want := map[string][3]Cell{
-		"(a) n1 leads in term 2": {{Term: 2}, {}, {}},
-		"(b) n3 leads in term 3": {{Term: 2}, {}, {Term: 3}},
-		"(c) n1 leads in term 4": {{Term: 2, Committed: true}, {Term: 2}, {Term: 3}},
-		"(d) n3 leads in term 5": {{Term: 2, Committed: true}, {Term: 3, Replaced: true}, {Term: 3}},
+		"(a) n1 is the leader in term 2": {{Term: 2}, {}, {}},
+		"(b) n3 is the leader in term 3": {{Term: 2}, {}, {Term: 3}},
+		"(c) n1 is the leader in term 4": {{Term: 2, Committed: true}, {Term: 2}, {Term: 3}},
+		"(d) n3 is the leader in term 5": {{Term: 2, Committed: true}, {Term: 3, Replaced: true}, {Term: 3}},
 	}
 	logs := p.Diagram().Logs
 	if logs == nil || len(logs.Panels) != len(want) || len(logs.Columns) != 2 {
