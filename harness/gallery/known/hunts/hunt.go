@@ -60,16 +60,11 @@ func huntIn(system string, seed int, all, enough []bug) (hunt, error) {
 // which of them are merged.
 func arguments(system string, seed int, dir string) []string {
 	args := []string{"hunt", "--system", "../" + system, "--seed", strconv.Itoa(seed), "--parallel", "1", "--out", dir}
-	virtual := []string{"--backend", "virtual", "--for", "6h", "--node-env", "KNOWN=1"} // a variable spares the tries with ordinary builds
-	switch {
-	case !inGo(system):
+	if !inGo(system) {
 		return append(args, "--for", "10m")
-	case *count > 0:
-		// A count does not limit the shrinking, and the open bug etcd-failed-fsync would take nine in ten runs.
-		return slices.Concat(args, virtual, []string{"--count", strconv.Itoa(*count), "--not-promised", "damaged-files,disk-error"})
-	default:
-		return slices.Concat(args, virtual, []string{"--cpu", cpu.String()})
 	}
+	return append(args, "--backend", "virtual", "--for", "6h", "--cpu", cpu.String(),
+		"--node-env", "KNOWN=1") // a variable spares the tries with ordinary builds
 }
 
 // soFar judges a hunt in progress. An error only means that it goes on, because the hunt may have replaced a run meanwhile.
