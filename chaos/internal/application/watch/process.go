@@ -3,16 +3,11 @@ package watch
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
-	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
 )
@@ -97,40 +92,6 @@ func (w *Watch) noteExit(exit containers.Exit) {
 		return
 	}
 	c.crash = c.trouble(application.Crashes, fmt.Sprintf("crashed with %s (exit code %d)", bug, exit.Code), exit.At)
-}
-
-// The last words with which a runtime ends a process for a bug in it. A program may call panic or abort on purpose, as when its database is
-// down, so neither counts by itself. Nor does a lack of memory, which a fault may cause.
-var (
-	goBug = regexp.MustCompile(`^panic: (runtime error: |interface conversion: |assignment to entry in nil map|` +
-		`(send on|close of) (closed|nil) channel|sync: )|^fatal error: (concurrent map |all goroutines are asleep|stack overflow|sync: )`)
-	nativeBug = regexp.MustCompile(`^(Assertion |SUMMARY: \w+Sanitizer)`)
-
-	// AddressSanitizer says ABORTING only if a report ends the process. It doesn't for a leak, or with halt_on_error=0.
-	fatalAddressReport   = regexp.MustCompile(`(?s)^SUMMARY: AddressSanitizer: .*==\d+==ABORTING`)
-	sanitizerLacksMemory = regexp.MustCompile(`^SUMMARY: \w+Sanitizer: (out-of-memory|rss-limit-exceeded)`)
-)
-
-// fatalBug quotes the bug for which a runtime has ended a process. It is empty if the program may have chosen to exit.
-func fatalBug(exit containers.Exit) string {
-	const addressSanitizer, goPanic, abort = 1, 2, 128 + int(syscall.SIGABRT)
-	if !slices.Contains([]int{addressSanitizer, goPanic, abort}, exit.Code) {
-		return ""
-	}
-
-	reports := slices.DeleteFunc(panics.Find(exit.Log), panics.Report.IsStack)
-	if len(reports) == 0 {
-		return ""
-	}
-
-	last := reports[len(reports)-1] // the process has survived the others
-	isOfGo := exit.Code != addressSanitizer && goBug.MatchString(last.First)
-	isNative := exit.Code == abort && nativeBug.MatchString(last.Message) ||
-		exit.Code == addressSanitizer && fatalAddressReport.MatchString(exit.Log[last.Offset:])
-	if isOfGo || isNative && !sanitizerLacksMemory.MatchString(last.Message) {
-		return strconv.Quote(application.Shorten(last.Message))
-	}
-	return ""
 }
 
 // judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.
