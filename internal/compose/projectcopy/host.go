@@ -86,7 +86,8 @@ func refuseUnfiltered(project *types.Project) error {
 	var refused []string
 	var example string
 	for _, name := range sets.Except(project.ServiceNames(), AllowedServices(project)) {
-		if network := unfilteredNetwork(project, name); network != "" {
+		starts := new(project.Services[name]).GetScale() > 0
+		if network := unfilteredNetwork(project, name); starts && network != "" {
 			example = cmp.Or(example, name+" uses "+network)
 			refused = append(refused, name)
 		}

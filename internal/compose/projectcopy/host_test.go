@@ -74,6 +74,15 @@ func TestSidecarsOfServicesWithoutHostAccessAreAccepted(t *testing.T) {
 	}
 }
 
+func TestAServiceThatNeverStartsMayUseTheSharedBridge(t *testing.T) {
+	t.Parallel()
+	text := "services: {api: {image: api}, tool: {image: tool, scale: 0, network_mode: bridge}}"
+
+	if err := RefuseHostAccess(load(t, map[string]string{"compose.yaml": text}), false); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSettingsThatDoNotLeadToTheHostAreAccepted(t *testing.T) {
 	t.Parallel()
 	text := "services:\n  mock: {image: mock, networks: {default: {aliases: [host.lima.internal]}}}\n"

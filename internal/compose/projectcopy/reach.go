@@ -60,12 +60,14 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 	}
 
 	const profile = "give the service a profile, which leaves it out"
-	switch mode := config.NetworkMode; {
+	mode := config.NetworkMode
+	isOfAnother := strings.HasPrefix(mode, types.ServicePrefix) || strings.HasPrefix(mode, types.ContainerPrefix)
+	switch {
 	case mode == "host":
 		return "uses the host network", "remove network_mode, and reach the other services by their names"
 	case foreign(mode):
 		return "uses the network of a container outside the project", "write network_mode: service:NAME"
-	case !strings.Contains(mode, ":") && !slices.Contains([]string{"", "none", "bridge", "default"}, mode):
+	case !isOfAnother && !slices.Contains([]string{"", "none", "bridge", "default"}, mode):
 		return "joins the network " + mode + " by its network_mode", "name this network in the field networks"
 	case slices.ContainsFunc(config.VolumesFrom, foreign):
 		return "uses the volumes of a container outside the project", "name a service in volumes_from"
