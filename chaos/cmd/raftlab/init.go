@@ -44,19 +44,19 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Use:   "init [FOLDER]",
 		Short: "Set up a compose project for testing, and run it once without faults",
 		Long: `Adds an x-raftlab section to the compose file in FOLDER (default: the current directory), then tries it on a private copy of the
-project. Your own containers and data are left alone. Run init again after any edit: once the section exists, it only tests it.
+project. Your own containers and data are left alone. Rerun init after any edit. If the section exists, init only tests it.
 
 A project is tested as a cluster if its configuration indicates replication, if it contains only databases, or if you pass --nodes. Anything else is
 tested as an application (see raftlab help applications). A cluster needs a client:
 
-  an HTTP API         no code: describe its requests under http, and init adds what the replies mean
+  an HTTP API         no code needed: describe the requests in the http field, and init works out what the responses mean
   a known database    init writes a complete client for PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey and etcd
-  anything else       init writes a template: pass --protocol, or --language for an HTTP API that http can't describe
+  anything else       init writes a template: pass --protocol, or --language if the http field can't describe your API
 
 init probes the containers for their ports and roles, and corrects its own guesses. It tries every HTTP request; if it can't tell what a
-reply means, it prints the reply and the line to complete. It tests a client program, and sets functions if cas or delete is missing.
-Then it runs the store for 15 seconds without faults. If the store has no status, init isolates the inferred leader once, and sets
-leader-log and election.
+response means, it prints the response and the line you need to fill in. If a client program lacks cas or delete, init lists the supported
+operations in the functions field. Then it runs the store for 15 seconds without faults. If the store doesn't report its status, init
+infers the leader, isolates it once, and sets the leader-log and election fields from the failover.
 
 A Go store needs no compose file: pass --command for each node. If the nodes are built from a Go module, init records their package for
 --backend virtual, or tells you what to add. Without Docker, it runs the Go source in virtual time.
@@ -103,7 +103,7 @@ Lines that start with "review" point out what init couldn't work out. The last l
 		"services that form the cluster, such as db1,db2,db3 or db* (default: detected)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this compose profile; repeatable")
 	c.Flags().StringVar(&o.language, "language", "python",
-		"generate a client in python or go, even for an HTTP API; defaults to go for a Go store's client library")
+		"generate a client in python or go, even for an HTTP API; defaults to go if the store has a Go client library")
 	c.Flags().StringVar(&o.protocol, "protocol", "",
 		"client protocol: "+strings.Join(protocols, ", ")+" (default: detected from the Go source, or http)")
 	c.Flags().StringArrayVar(&o.commands, "command", nil,

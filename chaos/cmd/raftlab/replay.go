@@ -101,8 +101,8 @@ The faults, targets and operations are the same each time, but their exact timin
 reproduce. A run with --backend virtual replays exactly, so one try is enough.
 
 With --system, --binary or --image, replay tests a fix. If you changed RUN's project in place, pass that directory to --system. For a failed
-cluster run, it tries the original and shrunk schedules with more seeds, and passes only if luck can't explain the result. For other runs,
-it tries the new system and then the original, and exits with the new system's code, or with 2 if the original never failed.`,
+cluster run, it reruns the original and shrunk schedules with more seeds, and accepts the fix only after enough passes to rule out chance.
+For other runs, it tries the new system and then the original, and exits with the new system's code, or with 2 if the original never failed.`,
 		Example: `  raftlab replay runs/latest-fail --count 10
   raftlab replay runs/latest-fail --system .    # is the bug gone?`,
 		Args: oneRun,

@@ -234,7 +234,7 @@ func TestMonitorFindsDifferentStatesAtTheSameIndex(t *testing.T) {
 		s.say("n1", &harness.Status{Role: "follower", Applied: 9, Hash: "cc"})
 		s.say("n2", &harness.Status{Role: "follower", Applied: 5, Hash: "bb"}) // n2 reports index 5 only after n1 has reported index 9
 		settle()
-		if got := findings(m.Stop()); got != string(monitoring.EqualStateHash)+": at applied index 5, n1 has hash aa, but n2 has hash bb" {
+		if got := findings(m.Stop()); got != string(monitoring.EqualStateHash)+": replicas diverged at applied index 5: n1 has hash aa, but n2 has hash bb" {
 			t.Fatalf("the monitor reported the findings %q, want different hashes of n1 and n2 at index 5", got)
 		}
 	})

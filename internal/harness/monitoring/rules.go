@@ -68,7 +68,7 @@ func (m *Monitor) judgeHash(now time.Duration, node string, status harness.Statu
 		m.seen.Compared++
 	}
 	if first.hash != status.Hash {
-		m.find(Finding{At: now, Rule: EqualStateHash}.saying("at applied index %d, %s has hash %s, but %s has hash %s",
+		m.find(Finding{At: now, Rule: EqualStateHash}.saying("replicas diverged at applied index %d: %s has hash %s, but %s has hash %s",
 			status.Applied, first.node, first.hash, node, status.Hash))
 	}
 }

@@ -179,7 +179,7 @@ func (m Missed) String() string {
 	for _, list := range []struct {
 		what string
 		keys []string
-	}{{"acknowledged writes were lost", m.Lost}, {"reads were stale, but no write was lost", m.Old}} {
+	}{{"acknowledged writes were lost", m.Lost}, {"writes were intact but reads were stale", m.Old}} {
 		if n := len(list.keys); n > 0 {
 			text := fmt.Sprintf("%s on %s (%s", list.what, humanize.Count(n, "key"), strings.Join(list.keys[:min(n, namedMax)], " "))
 			if n > namedMax {

@@ -26,7 +26,7 @@ func TestAWrongLogOrderBesideTwoLeadersHasTheirTitleAndStory(t *testing.T) {
 	r.Checks = []verdict.Check{{Name: checklist.LogOrder, Verdict: verdict.Fail}, {Name: r.Moments[0].Check, Verdict: verdict.Fail}}
 
 	s := r.Story()
-	if s.Headline != "Two leaders in term 4." || s.Diagnosis.At != 2*time.Second {
+	if s.Headline != "Two leaders were elected in term 4." || s.Diagnosis.At != 2*time.Second {
 		t.Errorf("got %q with %q", s.Headline, s.Diagnosis.StoryLines())
 	}
 }

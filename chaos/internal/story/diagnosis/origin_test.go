@@ -52,7 +52,7 @@ func splitBrain() Run {
 
 func TestTwoLeadersComeBeforeTheWriteThatTheyLose(t *testing.T) {
 	d := explained(t, splitBrain())
-	if d.Title != "Two leaders in term 2, and then an acknowledged write was lost" || d.At != 2500*ms {
+	if d.Title != "Two leaders were elected in term 2, and then an acknowledged write was lost" || d.At != 2500*ms {
 		t.Errorf("got %q at %v", d.Title, d.At)
 	}
 	requireUntold(t, d, "heals")

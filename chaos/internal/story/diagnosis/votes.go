@@ -82,7 +82,7 @@ func (c *incident) describeRivals() {
 		return
 	}
 
-	c.title = fmt.Sprintf("Two leaders in term %d", first.Term)
+	c.title = fmt.Sprintf("Two leaders were elected in term %d", first.Term)
 	c.rival = second
 	c.prove(second.At, second.Node, "%s becomes a second leader in term %d", second.Node, second.Term)
 	c.nodes = append(c.nodes, first.Node)
