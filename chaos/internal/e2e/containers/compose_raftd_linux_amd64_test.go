@@ -18,10 +18,10 @@ import (
 
 const topDirectory = "../../../.."
 
+// This test is not parallel: five nodes with health checks and simulated disks take most of two cores.
 func TestACopyOfTheComposeClusterGetsChurnAndDiskFaults(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	t.Parallel()
 
 	dir := t.TempDir()
 	e2e.WriteFiles(t, dir, map[string]string{"churn.txt": "at 1s replace leader for 1s\nwhen heal wipe follower for 1s\nwhen heal power-cut all for 1s\nend 9s"})
