@@ -365,6 +365,33 @@ func TestAClientRefusesAddressesOfSeveralClusters(t *testing.T) {
 	})
 }
 
+// Go orders goroutines of the same virtual time at random, so a seed of the lab would not repeat its run.
+func TestCallsThatWaitForTheSameProbesContinueAtDifferentTimes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var arrivals sync.Map
+		node := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				if _, isTaken := arrivals.LoadOrStore(time.Now().UnixNano(), true); isTaken {
+					t.Error("two requests arrived at the same time")
+				}
+			}
+			nodeOf{cluster: ours}.ServeHTTP(w, r)
+		})
+		c, _ := listing(t, client.Config{}, node, node, node)
+
+		var calls sync.WaitGroup
+		for range 50 {
+			calls.Go(func() {
+				if _, err := c.Get(t.Context(), "k"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+	})
+}
+
 func TestAClientChangesOnlyToAClusterThatHasReplacedItsOwn(t *testing.T) {
 	t.Parallel()
 	own, stranger := nodeOf{cluster: ours}, nodeOf{cluster: other}

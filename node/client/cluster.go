@@ -61,6 +61,7 @@ func (c *Client) findCluster(ctx context.Context, patience time.Duration) error 
 		return ctx.Err()
 	}
 	if known() { // another call was first
+		time.Sleep(time.Nanosecond) // in a simulation, Go would order the requests of calls that go on together at random
 		return nil
 	}
 	c.doubts.Store(false)
