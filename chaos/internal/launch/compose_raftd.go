@@ -21,10 +21,9 @@ import (
 
 // This file tests compose projects whose nodes are raftd, such as the docker-compose.yml of a clone.
 
-// isRaftdCluster reports whether a folder without x-raftlab has only raftd nodes. The adapter of raftd then tests it.
+// isRaftdCluster reports whether a folder has only raftd nodes, and describes no test of its own. The adapter of raftd then tests it.
 func isRaftdCluster(f *folder.Folder, profiles string) bool {
-	hasSection := f.Flags != nil
-	if hasSection {
+	if f.DescribesTest() {
 		return false
 	}
 	project, err := readFolder(f, profiles)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -115,6 +117,27 @@ func TestTheComposeFileOfTheCloneIsAClusterOfRaftdWithChurn(t *testing.T) {
 		}
 		if p.Application() || p.System != raftd.name || len(p.Unsupported) > 0 || p.refuseImpossible() != nil {
 			t.Errorf("got the plan\n%s", printed(p))
+		}
+	}
+}
+
+func TestTheLinesThatSetUpTheCopyLeaveRaftdACluster(t *testing.T) {
+	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
+	t.Setenv("PATH", t.TempDir())
+	clone, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for line, isApplication := range map[string]bool{"host-access: n1": false, "copy-max: 1GiB": false, "load: {n1: /raftd health}": true} {
+		dir := t.TempDir()
+		text := fmt.Sprintf("services: {n1: {build: %q, command: [--open], ports: ['8000']}}\nx-raftlab: {%s}", clone, line)
+		if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		if p := planned(t, "default --system "+dir); p.Application() != isApplication {
+			t.Errorf("with %s, got the plan\n%s", line, printed(p))
 		}
 	}
 }
