@@ -309,13 +309,14 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Ado
 		}
 	}
 
-	if o.Application {
+	fixesAddresses := o.Application || private.exemptsServices()
+	if fixesAddresses {
 		tell(fixed("assigning the container addresses"))
 		if err := c.settle(ctx, private.project); err != nil {
 			return err
 		}
 	}
-	if o.Disks || o.Application {
+	if o.Disks || fixesAddresses {
 		up = append(up, "--no-recreate")
 	}
 

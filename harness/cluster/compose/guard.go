@@ -9,23 +9,26 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/sets"
 )
 
 // hostWatcher is a system that ends its run if the copy has tried to reach the host. It must call `check` before Close.
 type hostWatcher interface{ WatchHost(check func() error) }
 
+// exemptsServices reports whether the guard lets some services pass. It tells them from the others by their addresses, which must
+// therefore be fixed before they start.
+func (p *privateCopy) exemptsServices() bool {
+	return len(projectcopy.AllowedServices(p.project)) > 0 && projectcopy.NeedsGuard(p.project, p.Services)
+}
+
 // guardHost blocks the copy's connections to the host, however it learns the address. It must precede the start of the first container.
 func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.Adoption) error {
-	allowed := projectcopy.AllowedServices(p.project)
-	if len(sets.Except(p.Services, allowed)) == 0 {
+	if !projectcopy.NeedsGuard(p.project, p.Services) {
 		return nil
 	}
 
-	blocked, err := docker.GuardHost(ctx, nodes, projectcopy.HostGuard(p.project, p.keepsPorts()), allowed)
+	blocked, err := docker.GuardHost(ctx, nodes, projectcopy.HostGuard(p.project, p.keepsPorts()), projectcopy.AllowedServices(p.project))
 	if errors.Is(err, harness.ErrUnsupported) {
-		c.limits = append(c.limits, fmt.Sprintf("the lab couldn't block connections from the copy's services to your machine: %v", err))
-		return nil
+		return fmt.Errorf("compose: %w: %w", control.ErrOption, projectcopy.RefuseUnguarded(p.project, p.Services, err))
 	} else if err != nil {
 		return fmt.Errorf("compose: block the copy's connections to your machine: %w", err)
 	}

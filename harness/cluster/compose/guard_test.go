@@ -51,14 +51,23 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
 
-	for allowed, line := range map[string]string{"": "host-access: api", "worker": "host-access: worker,api"} {
-		t.Run(line, func(t *testing.T) {
+	for name, tried := range map[string]struct {
+		application   bool
+		allowed, line string
+	}{
+		"an application":                  {true, "", "host-access: api"},
+		"an application with host-access": {true, "worker", "host-access: worker,api"},
+		"a cluster with host-access":      {false, "worker", "host-access: worker,api"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			allowed, line := tried.allowed, tried.line
 			database, requests := mockDatabase(t)
 			dockerfile := fmt.Sprintf("FROM %s\nCMD [\"--listen\", \":8000\", \"--primary\", %q]", image, database)
 			project := strings.ReplaceAll(hiddenHost, "IMAGE", image) + fmt.Sprintf("x-raftlab: {host-access: %q}", allowed)
 			dir := write(t, "Dockerfile: "+dockerfile, "compose.yaml: "+project)
 			removeImagesLater(t, dir, "api", "worker")
-			c := startCopy(t, dir)
+			c := startWith(t, Options{File: dir, Application: tried.application, Nodes: []string{"db"}, Build: true,
+				Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
 			ctx := kvdtest.Deadline(t, 2*time.Minute)
 			await := func(what string, holds func() bool) {
 				t.Helper()

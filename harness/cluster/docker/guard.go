@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 )
 
@@ -27,9 +25,9 @@ type hostGuard struct {
 }
 
 // GuardHost is for the lab's own private copies. It blocks connections to the host from a project that has not started yet, except those of
-// the allowed services. It notes the guard in `a`, so that Adopt's containers keep it up to date. The function `blocked` returns one
-// destination for each service that has tried; the name "" stands for a container that no longer has its address. The error wraps
-// harness.ErrUnsupported if the project or the Docker daemon permits no guard.
+// the allowed services, which need the addresses from Settle. It notes the guard in `a`, so that Adopt's containers keep it up to date. The
+// function `blocked` returns one destination for each service that has tried; the name "" stands for a container that no longer has its
+// address. The error wraps harness.ErrUnsupported if the project or the Docker daemon permits no guard.
 func GuardHost(ctx context.Context, a *Adoption, rules containers.HostGuard, allowed []string) (
 	blocked func(context.Context) (map[string]netip.AddrPort, error), err error,
 ) {
@@ -37,9 +35,6 @@ func GuardHost(ctx context.Context, a *Adoption, rules containers.HostGuard, all
 	_, err = withEngine(ctx, func(e *engine) (_ any, err error) {
 		g.rules.Bridges, err = e.bridges(ctx, a.Project)
 		if err != nil {
-			return nil, err
-		}
-		if err := g.checkFixed(ctx, e); err != nil {
 			return nil, err
 		}
 
@@ -59,22 +54,6 @@ func GuardHost(ctx context.Context, a *Adoption, rules containers.HostGuard, all
 	return func(ctx context.Context) (map[string]netip.AddrPort, error) {
 		return withEngine(ctx, func(e *engine) (map[string]netip.AddrPort, error) { return g.blocked(ctx, e) })
 	}, nil
-}
-
-// checkFixed returns an error if an allowed service gets its address only at its start, which is too late to exempt it.
-func (g *hostGuard) checkFixed(ctx context.Context, e *engine) error {
-	all, err := e.containersOf(ctx, g.project)
-	for _, found := range all {
-		for name, settings := range networksOf(found) {
-			fixed := cmp.Or(settings.IPAMConfig, &network.EndpointIPAMConfig{})
-			isFixed := fixed.IPv4Address.IsValid() || fixed.IPv6Address.IsValid()
-			isGuarded := !slices.Contains([]string{network.NetworkBridge, network.NetworkHost, network.NetworkNone}, name)
-			if service := serviceOf(found); isGuarded && !isFixed && slices.Contains(g.allowed, service) {
-				return fmt.Errorf("%w: the allowed service %s has no fixed address that tells it from the others", harness.ErrUnsupported, service)
-			}
-		}
-	}
-	return err
 }
 
 // exempt follows each new address of a service, or of a container beside it. The guard may be nil.

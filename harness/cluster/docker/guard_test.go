@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/moby/moby/client"
-
-	"raftlab/harness"
 )
 
 // listed is a container in the engine's list, with its settings in one network.
@@ -42,15 +39,5 @@ func TestTheGuardExemptsOnlyTheAllowedServicesAndTheirLoads(t *testing.T) {
 	slices.SortFunc(rules.Exempt, netip.Addr.Compare)
 	if got := fmt.Sprint(rules.Exempt); err != nil || got != "[10.0.0.2 10.0.0.101]" {
 		t.Errorf("%s are exempt, with the error %v", got, err)
-	}
-}
-
-func TestOnlyTheAllowedServicesNeedFixedAddressesForTheGuard(t *testing.T) {
-	e := engineThatLists(t, listed(composeService, "api", fixedAddress), listed(composeService, "db", ""))
-
-	for allowed, want := range map[string]error{"api": nil, "db": harness.ErrUnsupported} {
-		if err := (&hostGuard{allowed: []string{allowed}}).checkFixed(t.Context(), e); !errors.Is(err, want) {
-			t.Errorf("if %s is allowed, the error is %v, want %v", allowed, err, want)
-		}
 	}
 }

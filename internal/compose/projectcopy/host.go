@@ -140,6 +140,21 @@ func HostGuard(project *types.Project, keepsPorts bool) (guard containers.HostGu
 	return guard
 }
 
+// NeedsGuard reports whether one of the copy's services has a network of its own, but no access to the host.
+func NeedsGuard(project *types.Project, services []string) bool {
+	return slices.ContainsFunc(sets.Except(services, AllowedServices(project)), func(name string) bool {
+		mode := project.Services[name].NetworkMode
+		isShared := strings.HasPrefix(mode, types.ServicePrefix) || ServiceNamed(project, mode) != ""
+		return mode != "none" && !isShared
+	})
+}
+
+// RefuseUnguarded returns the error for a copy whose HostGuard cannot be installed. Its line allows all of the copy's services.
+func RefuseUnguarded(project *types.Project, services []string, cause error) error {
+	return fmt.Errorf("the lab can't block the copy's connections to your machine (%v); if the copy may use your machine's servers, "+
+		"add this to x-raftlab: %s", cause, lineThatAllows(project, sets.Except(services, AllowedServices(project))))
+}
+
 // RefuseBlocked returns an error if the HostGuard has blocked a service, because the copy then does not behave like the project. The name
 // of a service may be empty.
 func RefuseBlocked(project *types.Project, destinations map[string]netip.AddrPort) error {

@@ -74,6 +74,18 @@ func TestSidecarsOfServicesWithoutHostAccessAreAccepted(t *testing.T) {
 	}
 }
 
+func TestOnlyAServiceWithItsOwnNetworkNeedsTheGuard(t *testing.T) {
+	t.Parallel()
+	for fields, want := range map[string]bool{"restart: always": true, "network_mode: none": false, "network_mode: 'service:job'": false} {
+		text := "x-raftlab: {host-access: vpn}\nservices: {vpn: {image: a}, job: {image: a, network_mode: none}, api: {image: a, " + fields + "}}"
+		project := load(t, map[string]string{"compose.yaml": text})
+
+		if got := NeedsGuard(project, project.ServiceNames()); got != want {
+			t.Errorf("with %s, NeedsGuard is %v, want %v", fields, got, want)
+		}
+	}
+}
+
 func TestAServiceThatNeverStartsMayUseTheSharedBridge(t *testing.T) {
 	t.Parallel()
 	text := "services: {api: {image: api}, tool: {image: tool, scale: 0, network_mode: bridge}}"
