@@ -151,8 +151,12 @@ func (c *Containers) createRaftd(ctx context.Context, name, modelID string, port
 
 	alias, _, _ := net.SplitHostPort(place.Address)
 	networks := map[string]*network.EndpointSettings{}
-	for name := range model.NetworkSettings.Networks {
+	replacesModel := model.Config.Labels[composeService] == place.Name
+	for name, old := range model.NetworkSettings.Networks {
 		networks[name] = &network.EndpointSettings{Aliases: []string{alias}}
+		if replacesModel { // it keeps a fixed IP address, by which the host guard knows it
+			networks[name].IPAMConfig = old.IPAMConfig
+		}
 	}
 
 	id, err = c.engine.createIn(ctx, networks, client.ContainerCreateOptions{Name: name, Config: &config, HostConfig: &host})
