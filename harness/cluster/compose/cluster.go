@@ -312,7 +312,9 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Ado
 	fixesAddresses := o.Application || private.exemptsServices()
 	if fixesAddresses {
 		tell(fixed("assigning the container addresses"))
-		if err := c.settle(ctx, private.project); err != nil {
+		if err := c.settle(ctx, private.project); errors.Is(err, harness.ErrUnsupported) && !o.Application {
+			return private.refuseUnguarded()
+		} else if err != nil {
 			return err
 		}
 	}

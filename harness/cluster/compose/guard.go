@@ -20,6 +20,10 @@ func (p *privateCopy) exemptsServices() bool {
 	return len(projectcopy.AllowedServices(p.project)) > 0 && projectcopy.NeedsGuard(p.project, p.Services)
 }
 
+func (p *privateCopy) refuseUnguarded() error {
+	return fmt.Errorf("compose: %w: %w", control.ErrOption, projectcopy.RefuseUnguarded(p.project, p.Services))
+}
+
 // guardHost blocks the copy's connections to the host, however it learns the address. It must precede the start of the first container.
 func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.Adoption) error {
 	if !projectcopy.NeedsGuard(p.project, p.Services) {
@@ -28,7 +32,7 @@ func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.A
 
 	blocked, err := docker.GuardHost(ctx, nodes, projectcopy.HostGuard(p.project, p.keepsPorts()), projectcopy.AllowedServices(p.project))
 	if errors.Is(err, harness.ErrUnsupported) {
-		return fmt.Errorf("compose: %w: %w", control.ErrOption, projectcopy.RefuseUnguarded(p.project, p.Services, err))
+		return p.refuseUnguarded()
 	} else if err != nil {
 		return fmt.Errorf("compose: block the copy's connections to your machine: %w", err)
 	}

@@ -149,10 +149,18 @@ func NeedsGuard(project *types.Project, services []string) bool {
 	})
 }
 
-// RefuseUnguarded returns the error for a copy whose HostGuard cannot be installed. Its line allows all of the copy's services.
-func RefuseUnguarded(project *types.Project, services []string, cause error) error {
-	return fmt.Errorf("the lab can't block the copy's connections to your machine (%v); if the copy may use your machine's servers, "+
-		"add this to x-raftlab: %s", cause, lineThatAllows(project, sets.Except(services, AllowedServices(project))))
+// RefuseUnguarded returns the error for a copy whose HostGuard cannot be installed. Its line allows all of the copy's services, and the
+// spare nodes, which only a later run may start.
+func RefuseUnguarded(project *types.Project, services []string) error {
+	for name, config := range project.DisabledServices {
+		if slices.Contains(config.Profiles, containers.SpareProfile) {
+			services = sets.Union(services, []string{name})
+		}
+	}
+
+	return fmt.Errorf("the lab can't block the copy's connections to your machine, because its packet filter needs Docker (not Podman), "+
+		"bridge networks and nftables; if the copy may use your machine's servers, add this to x-raftlab: %s",
+		lineThatAllows(project, sets.Except(services, AllowedServices(project))))
 }
 
 // RefuseBlocked returns an error if the HostGuard has blocked a service, because the copy then does not behave like the project. The name

@@ -86,6 +86,16 @@ func TestOnlyAServiceWithItsOwnNetworkNeedsTheGuard(t *testing.T) {
 	}
 }
 
+func TestTheLineForACopyWithoutAGuardAlsoAllowsTheSpareNodes(t *testing.T) {
+	t.Parallel()
+	text := "services: {n1: {image: a}, s1: {image: a, profiles: [raftlab-spare]}, tool: {image: a, profiles: [debug]}}"
+
+	refusal := RefuseUnguarded(load(t, map[string]string{"compose.yaml": text}), []string{"n1"})
+	if !strings.HasSuffix(refusal.Error(), "host-access: n1,s1") {
+		t.Error(refusal)
+	}
+}
+
 func TestAServiceThatNeverStartsMayUseTheSharedBridge(t *testing.T) {
 	t.Parallel()
 	text := "services: {api: {image: api}, tool: {image: tool, scale: 0, network_mode: bridge}}"

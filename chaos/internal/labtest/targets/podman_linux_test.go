@@ -73,11 +73,12 @@ services:
 `
 
 // allowHost is needed because the lab finds no bridge of Podman on which to install its packet filter.
-const allowHost = "host-access: a,b,sidecar"
+const allowHost = "host-access: b,a,sidecar"
 
 func TestPodmanRefusesACopyThatItCannotKeepFromTheHost(t *testing.T) {
 	usePodman(t)
-	run := test(t, compose.Backend{Options: optionsOf(t, withSidecar, "a", "b")}, "partition a", 3*time.Second)
+	o := optionsOf(t, withSidecar+"x-raftlab: {host-access: b}\n", "a", "b")
+	run := test(t, compose.Backend{Options: o}, "partition a", 3*time.Second)
 	run.StartTimeout = 3 * time.Minute
 
 	if _, err := run.Run(t.Context()); err == nil || !strings.Contains(err.Error(), allowHost) {
