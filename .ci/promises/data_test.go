@@ -32,7 +32,7 @@ func (p project) writeStored(s stored) {
 // levelOf returns the latest format level of a release.
 func levelOf(release string) int {
 	if release == today {
-		return 8
+		return 9
 	}
 
 	level := 0

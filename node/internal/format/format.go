@@ -40,11 +40,14 @@ const (
 	// level of 850a38b5.
 	Strict Level = 7
 	// Explicit is the level that added kv.Head.Explicit, and to snapshots the roles of expiring keys, the owners of traces, and the TTLs in
-	// the results of transactions. It is the level of the first release after 850a38b5.
+	// the results of transactions. It is the level of fc7734f1.
 	Explicit Level = 8
+	// Guarded is the level that added kv.Head.Guarded, and to snapshots the contenders that it protects, the refusals of writes to them,
+	// and their marks in the results of transactions. It is the level of the first release after fc7734f1.
+	Guarded Level = 9
 
 	// Latest is the level of this build.
-	Latest = Explicit
+	Latest = Guarded
 	// Previous is the level that the leader assumes for a member whose level it has never learned. It is that of the previous
 	// release. It must stay below Explicit, which nodes try by themselves: they would shut out a member that is down during an upgrade.
 	Previous = Strict
