@@ -27,7 +27,8 @@ type call struct {
 	upload       *upload // set by sendLarge
 	contentType  string
 	key          string // idempotency key of a write, the same for all attempts
-	since        uint64 // for Idempotency-Since: index of an entry that was applied before the first attempt
+	since        uint64 // for Idempotency-Since: index of an entry that was applied before the first attempt; 0 sends none
+	overtaken    bool   // other clients make the cluster forget every index before this write arrives; see attemptOvertaken
 	conditions   []Condition
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
@@ -72,14 +73,27 @@ func (c *Client) sendWrite(ctx context.Context, w *call) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	for {
+	for refusals := 1; ; refusals++ {
 		w.key = c.random.name()
 		a, err := c.retry(ctx, w)
 		var e *Error
 		if !errors.As(err, &e) || e.Code != forgotten || e.Unknown || c.seen.Load() == w.since {
 			return a, err
 		}
+		if w.overtaken { // only a repetition gets this refusal, as from a proxy
+			return a, outcomeIs(err, true)
+		}
+		w.overtaken = w.isLarge() || refusals > 1
 	}
+}
+
+// attemptOvertaken makes an attempt of a write that takes longer to arrive than the cluster remembers idempotency keys. It sends no
+// Idempotency-Since, so the cluster would not recognise it for ever, and no other attempt may take effect beside it. If its outcome is
+// unknown, the later attempts therefore have the oldest index, which the cluster has already forgotten: they can only fetch the stored answer.
+func (c *Client) attemptOvertaken(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
+	w.since = 0
+	defer func() { w.since = 1 }()
+	return c.attempt(ctx, node, w, patience)
 }
 
 // indexAgeMax is the age from which the client asks for a new index before a write. With an old index, the cluster refuses each attempt. If
@@ -101,6 +115,9 @@ func (c *Client) attemptWrite(ctx context.Context, node int, w *call, patience t
 		}
 	}
 	w.since, w.sentAt = c.seen.Load(), time.Now()
+	if w.overtaken {
+		return c.attemptOvertaken(ctx, node, w, patience)
+	}
 	return c.attempt(ctx, node, w, patience)
 }
 
@@ -375,6 +392,8 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 	}
 	if w.key != "" {
 		request.Header.Set("Idempotency-Key", w.key)
+	}
+	if w.since != 0 {
 		request.Header.Set("Idempotency-Since", strconv.FormatUint(w.since, 10))
 	}
 	if w.contentType != "" {
