@@ -20,8 +20,8 @@
 // An attempt ends after 2 s of silence. It goes on while a value moves, and for 5 s at a node that is ready, so a proxy should pass
 // /readyz. A lock holds while writes need less than a third of its TTL. An upload needs a link of about 16 KiB/s, because a node waits a
 // minute at most. A write that gets disk_full or memory_full fails with this reason after 3 s, or before its deadline. Close ends the
-// leases of a client; their keys expire. A client renews up to 8,192 leases in each round trip, 128 in a request, and connects 128
-// watches at a time.
+// leases of a client; their keys expire. A client renews up to 8,192 leases in each round trip, 128 in a request (fewer with names above 80
+// bytes), and connects 128 watches at a time.
 //
 // # Rights
 //

@@ -17,6 +17,8 @@ import (
 const (
 	// batchLeasesMax is the number of operations that fit into a transaction.
 	batchLeasesMax = 128
+	// batchBytesMax keeps a batch below the size from which a request waits behind uploads, at a node and on its way to the leader.
+	batchBytesMax = linkBytesPerSecond - len(`{"then":[]}`) - 1
 	// fewLeases is the number of leases up to which a renewal waits for no others.
 	fewLeases = 16
 	// gatherShare is the part of its TTL for which the first lease of a batch waits for others: a tenth of the time between two renewals.
@@ -36,6 +38,7 @@ type renewals struct {
 
 type batch struct {
 	leases []*Lease // renewals.mu guards it while the batch is open
+	bytes  int      // of their operations in the request
 	done   chan struct{}
 }
 
@@ -43,16 +46,20 @@ func (r *renewals) openFor(l *Lease) **batch { return &r.open[bits.Len64(uint64(
 
 // join adds a lease to an open batch, and reports whether it is the first.
 func (r *renewals) join(l *Lease) (b *batch, isFirst bool) {
+	operation, _ := OpRenew(l.key).MarshalJSON() // a string can always be encoded
+	bytes := len(operation) + len(",")
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	open := r.openFor(l)
-	isFirst = *open == nil || len((*open).leases) == batchLeasesMax
+	isFirst = *open == nil || len((*open).leases) == batchLeasesMax || (*open).bytes+bytes > batchBytesMax
 	if isFirst {
 		*open = &batch{done: make(chan struct{})}
 	}
 
 	b = *open
 	b.leases = append(b.leases, l)
+	b.bytes += bytes
 	return b, isFirst
 }
 

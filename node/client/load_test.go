@@ -37,6 +37,7 @@ func (g *gauge) take(needs time.Duration) {
 }
 
 // shardsNode grants each lock at once, and needs a second for each renewal. It refuses to renew the lock "forbidden", and has lost "deleted".
+// Uploads have taken its memory for large bodies.
 type shardsNode struct {
 	keys     sync.Map // by the prefix of the lock
 	renewals gauge
@@ -53,6 +54,8 @@ func (n *shardsNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Has("values"):
 		key, _ := n.keys.Load(r.URL.Query().Get("prefix"))
 		fmt.Fprintf(w, `{"keys":[{"key":%q,"etag":"1","ttl_ms":1,"lock":true,"value":"{\"token\":0}"}]}`, key)
+	case r.ContentLength >= 16<<10:
+		w.WriteHeader(http.StatusTooManyRequests)
 	case r.Method == http.MethodPost:
 		n.renewals.take(time.Second)
 		n.renew(w, r)
@@ -119,6 +122,18 @@ func TestThousandsOfLocksAreKeptOverASlowLinkWithFewRequests(t *testing.T) {
 		defer n.renewals.mu.Unlock()
 		if len(lost) > 0 || n.renewals.most > 64 || n.renewals.total > locks/10 {
 			t.Errorf("%d locks were lost; the renewals were %d requests, and %d at a time", len(lost), n.renewals.total, n.renewals.most)
+		}
+	})
+}
+
+func TestRenewalsOfLocksWithLongNamesStaySmallerThanAnUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var names []string
+		for i := range 130 {
+			names = append(names, fmt.Sprint(strings.Repeat("<", i*3), i)) // JSON needs six bytes for this character
+		}
+		if lost := new(shardsNode).holdAll(t, time.Minute, 0, names...); len(lost) > 0 {
+			t.Errorf("%d of %d locks were lost", len(lost), len(names))
 		}
 	})
 }

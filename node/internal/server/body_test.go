@@ -114,6 +114,20 @@ func TestOnlyLargeValuesWaitForMemory(t *testing.T) {
 	}
 }
 
+func TestABatchOfRenewalsNeedsNoneOfTheMemoryForUploads(t *testing.T) {
+	t.Parallel()
+	m := startOne(t, func(c *Config) { c.LargeValuesMax = kv.ValueBytesMax })
+	m.server.keys.uploads.memory.TryAcquire(kv.ValueBytesMax) // as an upload that never ends
+
+	renewal := fmt.Sprintf(`{"renew": %q},`, `"value":"`+strings.Repeat("k", 500))
+	renewals := `{"then":[` + strings.Repeat(renewal, kv.TxnStepsMax-1) + `{"renew":"k"}]}`
+	callHandler(m.server, "POST", "/v1/txn?timeout=60s", renewals).want(t, http.StatusOK)
+
+	upload := `{"then":[{"renew":"k"},{"value":"` + strings.Repeat("v", largeValue) + `","put":"k"}]}`
+	callHandler(m.server, "POST", "/v1/txn?timeout=100ms", upload).want(t, http.StatusTooManyRequests)
+	callHandler(m.server, "PUT", "/k?timeout=100ms", renewals).want(t, http.StatusTooManyRequests)
+}
+
 func TestAStalledUploadGets408WhenAnotherWaitsForItsMemory(t *testing.T) {
 	t.Parallel()
 	m := startOne(t, func(c *Config) { c.LargeValuesMax = kv.ValueBytesMax })
@@ -125,9 +139,9 @@ func TestAStalledUploadGets408WhenAnotherWaitsForItsMemory(t *testing.T) {
 	part := strings.Repeat("v", 2*largeValue)
 	fmt.Fprintf(conn, "PUT /slow?timeout=60s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", kv.ValueBytesMax, part)
 	eventually(t, "the upload has all the memory", func() bool {
-		free := m.server.keys.largeValues.TryAcquire(1)
+		free := m.server.keys.uploads.memory.TryAcquire(1)
 		if free {
-			m.server.keys.largeValues.Release(1)
+			m.server.keys.uploads.memory.Release(1)
 		}
 		return !free
 	})

@@ -25,7 +25,8 @@ type exchange struct {
 	rights *rights // of the caller
 	behind bool    // this node has not applied the write of this request in time
 
-	reserved int64       // bytes that this request has acquired from keyHandler.largeValues
+	bodies   *bodyBudget // nil unless the body is large
+	reserved int64       // bytes that this request has acquired from it
 	reply    reservation // memory for a large reply
 	conn     *connection // nil if the request has not come through Server.Listener
 	writes   bool        // the request may propose a command

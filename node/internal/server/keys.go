@@ -19,8 +19,8 @@ type keyHandler struct {
 	*shared
 	inFlight    atomic.Int64 // running requests
 	inFlightMax int64
-	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
-	bodiesWait  atomic.Int64        // requests that wait for largeValues
+
+	uploads, renewals *bodyBudget // for large bodies; see keyHandler.budgetFor
 
 	waiting    atomic.Int64 // 1 for each watch, and readWeight for each read that waits for min_index
 	waitingMax int64
@@ -40,7 +40,8 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 	connections := cmp.Or(c.ConnectionsMax, 1<<16)
 	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
 	return keyHandler{
-		shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax)),
+		shared: common, inFlightMax: int64(c.InFlightMax),
+		uploads: newBodyBudget(c.LargeValuesMax), renewals: newBodyBudget(kv.ValueBytesMax),
 		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
@@ -98,7 +99,7 @@ func (k *keyHandler) release(x *exchange) {
 
 func (k *keyHandler) releaseBody(x *exchange) {
 	if x.reserved > 0 {
-		k.largeValues.Release(x.reserved)
+		x.bodies.memory.Release(x.reserved)
 		x.reserved = 0
 	}
 }

@@ -99,6 +99,7 @@ func (k *keyHandler) readValue(x *exchange, p parameters) ([]byte, *failure) {
 	value := bytes.NewBuffer(make([]byte, 0, bytes.MinRead+largeValue))
 	n, err := value.ReadFrom(io.LimitReader(body, largeValue))
 	if err == nil && n == largeValue {
+		x.bodies = k.budgetFor(x, value.Bytes())
 		if f := k.reserveMemory(x, p); f != nil {
 			return nil, f
 		}
@@ -118,7 +119,7 @@ func (k *keyHandler) readValue(x *exchange, p parameters) ([]byte, *failure) {
 
 // readAtPace reads the rest of a large body. It gives up if the client falls behind while other requests wait for the memory.
 func (k *keyHandler) readAtPace(x *exchange, to *bytes.Buffer, body io.Reader) (int64, error) {
-	pace := watchPace(patience, func(behind bool) bool { return !behind || k.bodiesWait.Load() == 0 }, func() { limitRead(x, 0) })
+	pace := watchPace(patience, func(behind bool) bool { return !behind || x.bodies.waiting.Load() == 0 }, func() { limitRead(x, 0) })
 	n, err := to.ReadFrom(pacedReader{body, pace})
 	if pace.stop() { // even if the last byte has just arrived: after a failed read, net/http cancels the context of the connection
 		x.Header()["Connection"] = []string{"close"}
@@ -307,27 +308,6 @@ func (k *keyHandler) awaitValue(x *exchange, p parameters) ([]byte, *failure) {
 	limitRead(x, p.timeout)
 	defer limitRead(x, connectionTimeout)
 	return k.readValue(x, p)
-}
-
-// reserveMemory reserves memory for a large value, and waits while other requests have reserved too much. keyHandler.serve
-// releases the memory after the reply.
-func (k *keyHandler) reserveMemory(x *exchange, p parameters) *failure {
-	bytes := x.r.ContentLength
-	if bytes < 0 {
-		bytes = kv.ValueBytesMax
-	}
-	if !k.largeValues.TryAcquire(bytes) {
-		ctx, cancel := k.deadline(x, p)
-		defer cancel()
-		k.bodiesWait.Add(1)
-		defer k.bodiesWait.Add(-1)
-		if k.largeValues.Acquire(ctx, bytes) != nil {
-			return tooMany("nothing was done: this node is receiving too many large values; slow down and try again")
-		}
-	}
-	x.reserved = bytes
-	limitRead(x, p.timeout) // a new deadline, because the client could not send the body while the request waited
-	return nil
 }
 
 // limitRead sets the timeout for the rest of the body.
