@@ -102,7 +102,7 @@ func Start(config Config) (*Node, error) {
 	n.done.Go(func() { n.snapshots.checkDaily(config.Raft.Seed) })
 	n.done.Go(n.snapshots.watchFiles)
 	if sized, ok := config.StateMachine.(SizedMachine); ok && config.Memory.State > 0 {
-		n.done.Go(func() { n.watchMemory(sized, config.Memory.State) })
+		n.done.Go(func() { n.watchMemory(sized) })
 	}
 	n.awaitClaim(config.Transport)
 	n.awaitPredecessor(config.Transport, config.Address)

@@ -73,6 +73,9 @@ func (n *Node) Admit(id raft.ID, directory lineage.Announcement) error {
 	err := n.lineage.Admit(id, directory, func() error {
 		return n.callOnce(ctx, func(d *driver.Driver) error { return d.MemberStarted(id, directory) })
 	})
+	if err == nil {
+		n.post(func(d *driver.Driver) { d.SetMemberMemory(id, directory.StateBytesMax) })
+	}
 	if errors.Is(err, lineage.ErrOutdated) {
 		n.events.publish(fmt.Sprintf("refuse %v: %v", id, err))
 	}
@@ -116,11 +119,12 @@ func (n *Node) exclude(reason, by string) {
 	n.post((*driver.Driver).Exclude)
 }
 
-// startLineage makes this node unconfirmed if its data directory was copied since the last start.
+// startLineage recalls the memory of the members, and makes this node unconfirmed if its data directory was copied since the last start.
 func (n *Node) startLineage(config *driver.Config) {
 	if n.lineage == nil {
 		return
 	}
+	config.MemberMemory = n.lineage.ShareMemory(config.Memory.State)
 	if err := n.lineage.Undurable(); err != nil {
 		n.logger.Warn("cannot save this start's ID to the data directory; not connecting to other members until that succeeds", "error", err)
 	}

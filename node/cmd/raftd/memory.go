@@ -78,8 +78,8 @@ func dataBytesMax(heap int64) int64 { return max(heap/10*7-28<<20, heap/8) }
 
 const tooLittleMemory = "the data does not fit in memory, so this process may be killed: give it as much memory as the nodes that wrote the data"
 
-// newStore returns a store that logs an error while it takes in too much data: from a backup, from a leader with more memory, or after a
-// restart with less. The kernel would kill the process without a word. The store goes on, because the data may fit until some is deleted.
+// newStore returns a store that logs an error while it takes in too much data: from a backup, from a cluster that it joins, or after a
+// restart with less memory. The kernel would kill the process without a word. The store goes on, because the data may fit until some is deleted.
 func newStore(heap int64, logger *slog.Logger) *kv.Store {
 	store := kv.New()
 	if heap == 0 {

@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,5 +60,26 @@ func TestWatchesUseOnlyTheFilesThatAreSpare(t *testing.T) {
 		if got := watchesPerConnection(connections, files); got != want {
 			t.Errorf("with %d files, %d watches count as one connection, want %d", files, got, want)
 		}
+	}
+}
+
+func TestALeaderRemembersTheMemoryOfAMemberThatIsDown(t *testing.T) {
+	t.Parallel()
+	large := start(t, "", t.TempDir(), "--memory", "1GiB")
+	start(t, "", t.TempDir(), "--memory", "1GiB", "--join", large.address)
+	small := start(t, "", t.TempDir(), "--memory", "64MiB", "--join", large.address)
+	limitOf := func(m *member) string {
+		return regexp.MustCompile(`(?m)^raftd_data_limit_bytes .*`).FindString(m.ask(200, "GET", "/metrics", ""))
+	}
+	want := limitOf(small)
+	if got := limitOf(large); got != want || got == "" {
+		t.Fatalf("the large node has %q, want %q", got, want)
+	}
+
+	small.kill()
+	large.kill()
+	large = start(t, large.address, large.data, "--memory", "1GiB")
+	if got := limitOf(large); got != want {
+		t.Errorf("after its restart, the large node has %q, want %q", got, want)
 	}
 }

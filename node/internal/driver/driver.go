@@ -41,6 +41,8 @@ type Config struct {
 	SnapshotEntriesMin int // likewise
 
 	Memory MemoryBudget
+	// MemberMemory has the MemoryBudget.State of the other members, as far as it is known. The Driver owns the map.
+	MemberMemory map[raft.ID]int64
 
 	// If Raft.Unconfirmed is set, the data directory may be an older copy. The Driver calls OnConfirmed, if not nil, when the
 	// node has caught up; see oldcopy.go.

@@ -15,8 +15,8 @@ var ErrMemoryFull = errors.New("node: data has reached its memory limit: only co
 
 // MemoryBudget limits the memory of a node, in bytes. A field that is zero sets no limit, except for CatchUp.
 type MemoryBudget struct {
-	// State limits the size of a SizedMachine. The leader refuses a command that could exceed it with ErrMemoryFull. With this limit, a
-	// node also unloads its state before it loads a snapshot of the leader.
+	// State limits the size of a SizedMachine. A leader with this limit refuses a command with ErrMemoryFull if it could exceed the State of
+	// any member. With this limit, a node also unloads its state before it loads a snapshot of the leader.
 	State int64
 	// DuringSnapshot limits the commands that the leader accepts while it writes a snapshot. Until the snapshot is complete, the log
 	// cannot shrink, and replaced values stay in memory. Further commands of the same total size wait, and the rest get ErrOverloaded.
@@ -55,6 +55,29 @@ func (b MemoryBudget) sizedMachine(machine any) SizedMachine {
 	return nil
 }
 
+// SetMemberMemory records the MemoryBudget.State of another member.
+func (d *Driver) SetMemberMemory(id raft.ID, stateBytesMax int64) {
+	if d.config.MemberMemory == nil {
+		d.config.MemberMemory = map[raft.ID]int64{}
+	}
+	d.config.MemberMemory[id] = stateBytesMax
+}
+
+// smallestMemory returns the limit of the state, and the address of the member that has no more. Learners and members that are down count
+// too, because they will need the whole state.
+func (d *Driver) smallestMemory() (stateBytesMax int64, address string) {
+	stateBytesMax = d.config.Memory.State
+	address = d.config.Address
+	for _, m := range d.members.Members {
+		told := d.config.MemberMemory[m.ID]
+		if told > 0 && told < stateBytesMax {
+			stateBytesMax = told
+			address = m.Address
+		}
+	}
+	return stateBytesMax, address
+}
+
 // holdForSnapshot reports whether the held commands must wait until the leader has written its snapshot.
 func (d *Driver) holdForSnapshot() bool {
 	most := d.config.Memory.DuringSnapshot
@@ -69,16 +92,16 @@ func (d *Driver) holdForSnapshot() bool {
 
 // refuseBeyondMemory refuses the proposals for which the budget has no room, and returns the remaining proposals.
 func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
-	budget := &d.config.Memory
 	if d.sized == nil || d.raft.Role() != raft.Leader {
 		return proposals
 	}
+	limit, _ := d.smallestMemory()
 	used, applied := d.sized.StateBytes()
 	if applied+1 < d.raft.FirstIndex() { // the state machine is loading a snapshot, so its size is unknown
 		return refuseAll(proposals, ErrNotReady)
 	}
 	grows := d.sized.Grows
-	if f, ok := d.sized.(forgetfulMachine); ok && used < budget.State+max(budget.State/16, resultsSlackMin) {
+	if f, ok := d.sized.(forgetfulMachine); ok && used < limit+max(limit/16, resultsSlackMin) {
 		grows = f.GrowsData
 	}
 	// The entries that are not applied yet will need memory too, also those of earlier leaders.
@@ -90,7 +113,7 @@ func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
 	kept := proposals[:0]
 	for _, p := range proposals {
 		growth := d.sized.GrowthMax(p.Command)
-		if used+growth > budget.State && grows(p.Command) {
+		if used+growth > limit && grows(p.Command) {
 			p.Answer(Applied{}, ErrMemoryFull)
 			continue
 		}

@@ -45,6 +45,23 @@ func TestAFullMemoryRefusesOnlyCommandsThatAddData(t *testing.T) {
 	}
 }
 
+func TestTheMemberWithTheLeastMemoryLimitsTheState(t *testing.T) {
+	cl := newCluster(t, 3, withBudget(MemoryBudget{State: 1 << 20}))
+	cl.elect(1)
+	leader := cl.drivers[1]
+	leader.SetMemberMemory(2, 0) // an earlier release
+	leader.SetMemberMemory(9, 1) // no member
+
+	for limit, want := range map[int64]error{3000: ErrMemoryFull, 30_000: nil} {
+		leader.SetMemberMemory(3, limit)
+		got := cl.propose(1, command(t, fmt.Sprint(limit), 5000))
+		cl.settle()
+		if !got.answered || !errors.Is(got.err, want) || leader.Status().StateBytesMax != limit {
+			t.Errorf("with a follower of %d bytes, the limit is %d and the command got %+v, want the error %v", limit, leader.Status().StateBytesMax, got, want)
+		}
+	}
+}
+
 func TestCommandsThatAreNotAppliedYetCountInTheBudget(t *testing.T) {
 	const budget = 3000
 	cl := newCluster(t, 3, withBudget(MemoryBudget{State: budget}))

@@ -43,7 +43,8 @@ type Status struct {
 	Elections     uint64 // number of elections that this node started
 	Installs      uint64 // number of snapshots that this node received from a leader and installed since it started
 	Outrun        uint64 // how often this node, as the leader, could not keep the entries that a member needed after its snapshot
-	StateBytesMax int64  // MemoryBudget.State; zero if the state has no limit
+	StateBytesMax int64  // the smallest MemoryBudget.State of the members; zero if this node has no limit
+	LeastMemory   string // the address of a member with this limit
 	DiskErr       error  // the error, if the log or the id of this start cannot be written now
 	NoInodes      bool   // the disk of this node has no free inode, so it accepts no new file
 	DiskFull      bool   // the disk of this node is full, or too many voters have a full disk; only commands that add no data are accepted
@@ -95,7 +96,8 @@ func (d *Driver) Status() Status {
 		LeaderCommit: d.catchUp.commit, CaughtUp: d.catchUp.caughtUp,
 		LeaderChanges: d.leaderChanges, Elections: d.elections, Installs: d.installs, Unconfirmed: r.Unconfirmed(),
 	}
-	s.Outrun, s.StateBytesMax = r.Outrun(), d.config.Memory.State
+	s.Outrun = r.Outrun()
+	s.StateBytesMax, s.LeastMemory = d.smallestMemory()
 	s.Removed = s.HasRemoved(s.ID)
 	if leader, ok := d.members.Find(s.Leader); ok {
 		s.LeaderAddress = leader.Address

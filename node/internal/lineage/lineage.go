@@ -45,6 +45,8 @@ type Announcement struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Level is the format level of the node's release. It is not part of the text, because each handshake has it in a header.
 	Level format.Level `json:"-"`
+	// StateBytesMax is the memory that the node has for its state. It is zero if there is no limit, or if an earlier release does not tell.
+	StateBytesMax int64 `json:"state_bytes_max,omitempty"`
 }
 
 // LogEnd is the current term of a node and the index of its last entry.
@@ -135,7 +137,7 @@ func (l *Lineage) Admit(id raft.ID, a Announcement, check func() error) (changed
 		return false, err
 	}
 	if known.Count == a.Count && known.Start == a.Recent[0] { // the member has not restarted
-		return l.noteLevel(id, a.Level), nil
+		return l.noteAbilities(id, a), nil
 	}
 	err = check()
 	switch {
@@ -146,6 +148,7 @@ func (l *Lineage) Admit(id raft.ID, a Announcement, check func() error) (changed
 	default:
 		known.Count, known.Start, known.LogEnd = a.Count, a.Recent[0], a.LogEnd
 		known.Level = a.Level
+		known.StateBytesMax = a.StateBytesMax
 	}
 	if l.Members == nil {
 		l.Members = map[raft.ID]Known{}
@@ -154,14 +157,15 @@ func (l *Lineage) Admit(id raft.ID, a Announcement, check func() error) (changed
 	return true, err
 }
 
-// noteLevel completes the record of a known member, which lacks the level if an earlier release has written it.
-func (l *Lineage) noteLevel(id raft.ID, level format.Level) (changed bool) {
+// noteAbilities completes the record of a known member, which lacks its level or its memory if an earlier release has written it.
+func (l *Lineage) noteAbilities(id raft.ID, a Announcement) (changed bool) {
 	known := l.Members[id]
-	if known.Level == level {
+	if known.Level == a.Level && known.StateBytesMax == a.StateBytesMax {
 		return false
 	}
 
-	known.Level = level
+	known.Level = a.Level
+	known.StateBytesMax = a.StateBytesMax
 	l.Members[id] = known
 	return true
 }
@@ -180,6 +184,8 @@ type Known struct {
 	Lossy []Start `json:"forgetful,omitempty"`
 	// Level is the format level of the member's release at this start, or zero if it is unknown.
 	Level format.Level `json:"level,omitempty"`
+	// StateBytesMax is that of the member's Announcement at this start.
+	StateBytesMax int64 `json:"state_bytes_max,omitempty"`
 }
 
 // Check returns ErrOutdated if the member runs on an older copy of its directory. Check also returns ErrOutdated if the member has

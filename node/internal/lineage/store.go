@@ -48,6 +48,7 @@ type Store struct {
 	mu     sync.Mutex
 	record record
 	level  format.Level // see levelName
+	memory int64        // Announcement.StateBytesMax
 	// undurable is the reason why the newest start id could not be written to the file, or nil. The node must not announce a
 	// start id that is not in the file: the other members would store it, and refuse the node after its next restart.
 	undurable atomic.Pointer[error]
@@ -300,6 +301,7 @@ func (s *Store) Announce() string {
 func (s *Store) announcement() string {
 	a := s.record.Announce(s.atStart)
 	a.Outdated = s.record.Outdated != ""
+	a.StateBytesMax = s.memory
 	return a.String()
 }
 

@@ -64,12 +64,17 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 	}
 }
 
-// blameResults adds to the reply for a full memory or disk if deletes would not help, because remembered results have filled it.
+// blameResults adds to the reply for a full memory or disk which member sets the limit, and whether deletes would not help, because
+// remembered results have filled it.
 func (s *shared) blameResults(f *failure, err error) {
 	if !errors.Is(err, node.ErrMemoryFull) && !errors.Is(err, node.ErrDiskFull) {
 		return
 	}
-	l := upkeep.Leadership{StateBytesMax: s.node.Status().StateBytesMax, DiskFull: errors.Is(err, node.ErrDiskFull)}
+	status := s.node.Status()
+	l := upkeep.Leadership{StateBytesMax: status.StateBytesMax, DiskFull: errors.Is(err, node.ErrDiskFull)}
+	if !l.DiskFull {
+		f.message = fmt.Sprintf("%s has room for %d bytes of data, and no member has less; %s", status.LeastMemory, status.StateBytesMax, f.message)
+	}
 	if results := s.store.ResultsBytes(); results > upkeep.ResultsMax(s.store, l) {
 		f.message += fmt.Sprintf(". Stored transaction results take up %d bytes, which the leader frees automatically: "+
 			"try again; if this persists, upgrade the member named in the leader's log", results)
