@@ -52,3 +52,13 @@ func (n *Node) rememberLevel() {
 		n.logger.Warn("cannot save the cluster's format level to the data directory", "error", err)
 	}
 }
+
+// reportLevel logs the format level at the start and at each rise. The caller has not published the new level yet.
+func (n *Node) reportLevel(level format.Level) {
+	before := n.status.Load()
+	if level == 0 || before != nil && before.FormatLevel == level {
+		return
+	}
+	n.logger.Info("format level in use: only a release that supports it can open the data", "format_level", level,
+		"previous_release_can_open", level <= format.Previous)
+}

@@ -64,6 +64,7 @@ func (n *Node) publish() {
 	if before := n.status.Load(); before != nil && s.Outrun > before.Outrun {
 		n.logger.Warn("a follower needs another snapshot because the writes made during the last transfer did not fit in memory: reduce the write rate, add memory, or use a faster link")
 	}
+	n.reportLevel(s.FormatLevel)
 	n.reportDifferences(&s)
 	n.status.Store(&s)
 }

@@ -130,7 +130,7 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 
 func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID, token string) http.Header {
 	h := http.Header{headerCluster: {hexID(uint64(cluster))}, headerFrom: {hexID(uint64(t.cfg.Self))}, headerTo: {hexID(uint64(to))},
-		format.Header: {format.Text()}, headerUsedLevel: {strconv.Itoa(int(t.RequiredLevel()))},
+		format.Header: {strconv.Itoa(int(t.ownLevel()))}, headerUsedLevel: {strconv.Itoa(int(t.RequiredLevel()))},
 		headerLast: {strconv.FormatUint(uint64(t.node.Status().Last), 10)}}
 	Authorize(h, token)
 	h.Set(headerFounders, t.founders())

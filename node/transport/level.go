@@ -22,11 +22,23 @@ type levels struct {
 	peers    map[raft.ID]format.Level // from the last handshake with each peer
 }
 
-// PeerLevel returns the format level that a peer reported in its last handshake, or zero if no handshake is known.
+// PeerLevel returns the format level that a peer reported in its last handshake, or zero if no handshake is known. For this node, it
+// returns the level that it announces.
 func (t *Transport) PeerLevel(id raft.ID) format.Level {
+	if id == t.cfg.Self {
+		return t.ownLevel()
+	}
 	t.levels.mu.Lock()
 	defer t.levels.mu.Unlock()
 	return t.levels.peers[id]
+}
+
+// ownLevel returns the format level that this node announces. Below the level in use, its peers would refuse it.
+func (t *Transport) ownLevel() format.Level {
+	if t.cfg.HeldLevel == 0 {
+		return format.Latest
+	}
+	return min(max(t.cfg.HeldLevel, t.RequiredLevel()), format.Latest)
 }
 
 // RecallPeerLevels sets the levels that the peers had before this node started. Call it before Start.

@@ -206,7 +206,7 @@ func (t *Transport) serve(in *inbound, buffered *bufio.Reader) error {
 	defer writing.Wait()
 	defer close(done)
 	answer := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + Protocol + "\r\n" +
-		format.Header + ": " + format.Text() + "\r\n" + headerFounders + ": " + t.founders() + "\r\n\r\n"
+		format.Header + ": " + strconv.Itoa(int(t.ownLevel())) + "\r\n" + headerFounders + ": " + t.founders() + "\r\n\r\n"
 	if err := t.answer(in.conn, []byte(answer)); err != nil {
 		return err
 	}

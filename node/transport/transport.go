@@ -64,6 +64,9 @@ type Config struct {
 	Tokens func() []string
 	// Open lets Listen serve beyond loopback without a token. Every program that reaches the port can then change the data.
 	Open bool
+	// HeldLevel makes the node announce this format level instead of that of its release, so that no leader uses a higher one [none]. It has
+	// no effect once the cluster has used a higher level.
+	HeldLevel format.Level
 
 	// Dial opens connections to peers [net.Dialer].
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/node/internal/format"
 	"raftlab/node/internal/loglimit"
 	"raftlab/node/internal/server"
 )
@@ -47,6 +48,8 @@ type options struct {
 
 	memory memorySize // 0 without --memory
 	heap   int64      // limit of the Go heap; 0 if there is none
+
+	heldLevel int // 0 without --hold-format-level
 
 	token, tokenFile            string
 	appTokenFile, readTokenFile string
@@ -150,6 +153,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this many `bytes` of commands, or a quarter of that if the data is small; 0 means only when memory requires it")
 	flags.IntVar(&o.tailEntries, "tail-entries", 0, "log `entries` to keep after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
 	flags.Var(&o.memory, "memory", "maximum memory `size`, such as 512MiB or 2GiB, at least 64MiB (default the container's limit, or the machine's memory)")
+	flags.IntVar(&o.heldLevel, "hold-format-level", 0, fmt.Sprintf("keep the cluster from using a format `level` above this one, so that you can still downgrade; the previous release has %d", format.Previous))
 	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the bearer token that clients and peers must send; token files hold one token per line and are reloaded automatically")
 	flags.StringVar(&o.token, "token", "", tokenUsage)
 	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with an additional token for applications, limited to key operations")
@@ -218,6 +222,9 @@ func (o *options) validate() error {
 	}
 	if _, ok := o.ordinalOf(o.advertise); o.statefulSet != "" && (!ok || o.data == "") {
 		return misused("--statefulset %s requires --data, and --advertise with the pod's name, such as %s-0.SERVICE:8000", o.statefulSet, o.statefulSet)
+	}
+	if o.heldLevel != 0 && (o.heldLevel < int(format.Previous) || o.heldLevel > int(format.Latest)) {
+		return misused("--hold-format-level %d must be between %d (the previous release) and %d (this one)", o.heldLevel, format.Previous, format.Latest)
 	}
 	if o.notLeader != "forward" && o.notLeader != "redirect" {
 		return misused("--not-leader %q must be forward or redirect", o.notLeader)

@@ -256,14 +256,27 @@ func (o *options) nodeConfig(directory *storage.Directory, hooks hooks) node.Con
 	}
 }
 
+// reportHold logs what --hold-format-level does. A hold that comes too late does not stop the node, because the cluster may need it.
+func reportHold(held, used format.Level, logger *slog.Logger) {
+	switch {
+	case held == 0:
+	case used > held:
+		logger.Error("--hold-format-level has no effect, because the cluster already uses a higher level; to downgrade, restore a backup", "held", held, "format_level", used)
+	case held < format.Latest:
+		logger.Warn("holding the format level, so writes keep the rules of the previous release; restart without --hold-format-level once the upgrade is proven", "held", held)
+	}
+}
+
 // serveNode starts the node, serves HTTP, and joins the cluster of the nodes in --join. `pods` is nil without --statefulset.
 func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links, listener net.Listener, directory *storage.Directory) error {
 	o, logger := join.options, join.logger.With("node", join.advertise)
 	join.logger = logger
 	timings, metrics := newTimings(), newPeerMetrics()
 	var handler *server.Server // set before the HTTP server accepts connections
+	held := format.Level(o.heldLevel)
 	peers := transport.New(transport.Config{
 		Self: directory.Identity().ID, Address: o.advertise, Dial: links.dial, Tokens: o.tokens.Own, Logger: logger, RoundTrip: metrics.observe,
+		HeldLevel: held,
 		Refuse: func(w http.ResponseWriter, r *http.Request, status int, reason string) {
 			handler.RefuseStream(w, r, status, reason)
 		},
@@ -277,13 +290,14 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	if err != nil {
 		return errors.Join(err, peers.Close())
 	}
+	reportHold(held, node.Status().FormatLevel, logger)
 	metrics.stats = peers.Stats
 	handler, err = server.New(server.Config{
 		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
 		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
 		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics, o.tokenSources.invalidFiles), certificateMetrics(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
-		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats,
+		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats, HeldLevel: held,
 	})
 	if err != nil {
 		node.Stop()

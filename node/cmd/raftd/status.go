@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -28,6 +29,20 @@ type nodeStatus struct {
 	Term, Commit, Applied, Keys    uint64
 	Ready, Learner, Removed        bool
 	Peers                          []json.RawMessage
+
+	FormatLevel int `json:"format_level"` // 0 at a node of an earlier release
+	HeldLevel   int `json:"held_format_level"`
+}
+
+// format returns the column FORMAT.
+func (n nodeStatus) format() string {
+	switch {
+	case n.FormatLevel == 0:
+		return "unknown"
+	case n.HeldLevel != 0:
+		return fmt.Sprintf("%d (held at %d)", n.FormatLevel, n.HeldLevel)
+	}
+	return strconv.Itoa(n.FormatLevel)
 }
 
 // askStatuses asks all nodes at once.
@@ -178,7 +193,7 @@ func (s *session) printStatuses(statuses []nodeStatus) error {
 		return nil
 	}
 
-	table := s.newTable("NODE\tROLE\tREADY\tTERM\tLEADER\tCOMMIT\tAPPLIED\tKEYS\tVERSION")
+	table := s.newTable("NODE\tROLE\tREADY\tTERM\tLEADER\tCOMMIT\tAPPLIED\tKEYS\tVERSION\tFORMAT")
 	for _, n := range statuses {
 		role, ready := n.Role, "no"
 		switch {
@@ -190,7 +205,7 @@ func (s *session) printStatuses(statuses []nodeStatus) error {
 		if n.Ready {
 			ready = "yes"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\t%d\t%d\t%d\t%s\n", n.host, role, ready, n.Term, cmp.Or(n.Leader, "none"), n.Commit, n.Applied, n.Keys, n.Version)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\t%d\t%d\t%d\t%s\t%s\n", n.host, role, ready, n.Term, cmp.Or(n.Leader, "none"), n.Commit, n.Applied, n.Keys, n.Version, n.format())
 	}
 	return table.Flush()
 }

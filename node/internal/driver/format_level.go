@@ -13,7 +13,7 @@ import (
 var ErrMemberTooOld = errors.New("node: a member runs an older release")
 
 func memberTooOld(m raft.Member, has, needs format.Level) error {
-	return fmt.Errorf("%w: the request needs format level %d on every member, but %s has level %d: upgrade raftd there, or remove it from the cluster",
+	return fmt.Errorf("%w: the request needs format level %d on every member, but %s has level %d: upgrade raftd there, start it without --hold-format-level, or remove it from the cluster",
 		ErrMemberTooOld, needs, m.Address, has)
 }
 
@@ -80,7 +80,7 @@ func (f *formats) refusal(command []byte, members []raft.Member, self raft.Membe
 	for _, m := range members {
 		has := f.transport.PeerLevel(m.ID)
 		switch {
-		case m.ID == self.ID, has >= needs:
+		case has >= needs, m.ID == self.ID && has == 0: // a transport tells the level of this node only to hold it down
 		case has == 0 && needs <= format.Previous:
 			// This node does not know the level of the member, which probably has at least format.Previous. If it runs an even
 			// older release, the transport will refuse its connection.

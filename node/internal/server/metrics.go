@@ -181,13 +181,14 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raft_state_compared_index", "Last entry after which this node had the same state as a majority.", float64(s.Compared))
 	gauge("raft_data_outdated", "1 if other members refuse the data directory as an older copy.", is(s.Outdated != ""))
 	gauge("raft_data_unconfirmed", "1 if this node runs on a copy of its data directory and has not caught up since.", is(s.Unconfirmed))
+	gauge("raftd_format_level", "Highest format level that the cluster has used; a release with a lower one cannot open its data.", float64(s.FormatLevel))
 	gauge("raftd_keys", "Keys in the store.", float64(c.store.Len()))
 	gauge("raftd_expiring_keys", "Keys with a ttl.", float64(c.store.Timers().Keys))
 	used, _ := c.store.StateBytes()
 	gauge("raftd_data_bytes", "Estimated memory used by keys, values and stored transaction results.", float64(used))
 	gauge("raftd_results_bytes", "Part of raftd_data_bytes used by stored transaction results.", float64(c.store.ResultsBytes()))
 	if s.StateBytesMax > 0 {
-		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which this node, as the leader, refuses writes that add data.", float64(s.StateBytesMax))
+		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which the leader refuses writes that add data: the smallest limit of the members.", float64(s.StateBytesMax))
 	}
 	counter("raft_followers_outrun_total", "Times that a follower needed another snapshot, because this leader could not keep the writes during the last one.", float64(s.Outrun))
 	sessions, oldest := c.store.Sessions()

@@ -21,6 +21,7 @@ import (
 	"raftlab/internal/live"
 	"raftlab/node"
 	"raftlab/node/internal/clock"
+	"raftlab/node/internal/format"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/loglimit"
 	"raftlab/node/internal/timeout"
@@ -89,6 +90,8 @@ type Config struct {
 	// SnapshotStat returns the size and the time of the latest snapshot, for /metrics. It may be nil.
 	SnapshotStat func() (sizeBytes int64, taken time.Time, ok bool)
 	Version      string // for /version
+	// HeldLevel is that of transport.Config, for the status.
+	HeldLevel format.Level
 }
 
 const (
@@ -145,6 +148,7 @@ type shared struct {
 	log         *slog.Logger
 	servedBy    []string // the address of this node, for the headers Raft-Served-By and Raft-Forwarded-By
 	version     string
+	heldLevel   format.Level
 	redirect    bool // a follower redirects clients to the leader instead of forwarding their requests
 	tokens      *Tokens
 	tls         *TLS // nil without TLS
@@ -162,7 +166,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	common := &shared{
-		store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version,
+		store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version, heldLevel: c.HeldLevel,
 		servedBy: []string{c.Node.Status().Address}, tokens: c.Tokens, tls: c.TLS,
 		redirect: c.NotLeader == "redirect", drained: make(chan struct{}),
 	}

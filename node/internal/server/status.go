@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"raftlab/node"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 
@@ -54,6 +55,9 @@ type statusReply struct {
 	DiskError     string `json:"disk_error,omitempty"`
 	Ready         bool   `json:"ready"`
 	Version       string `json:"version"`
+
+	FormatLevel format.Level `json:"format_level"`                // the highest that the cluster has used
+	HeldLevel   format.Level `json:"held_format_level,omitempty"` // while this node keeps the cluster from a higher one
 }
 
 // peerReply describes a member. Match, Next, State and Active are set only on the leader.
@@ -97,7 +101,10 @@ func (s *shared) describe() statusReply {
 		Voters: []string{}, Learners: []string{}, Quorum: status.Configuration.Quorum(), ConfigurationIndex: status.ConfigurationIndex,
 		Peers:   peerReplies(status),
 		Pending: status.Pending, LeaderChanges: status.LeaderChanges, Elections: status.Elections,
-		Ready: s.isReady(status), Version: s.version,
+		Ready: s.isReady(status), Version: s.version, FormatLevel: status.FormatLevel,
+	}
+	if s.heldLevel >= status.FormatLevel {
+		reply.HeldLevel = s.heldLevel
 	}
 	if status.Cluster != 0 {
 		reply.Cluster = status.Cluster.String()
