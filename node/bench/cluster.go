@@ -60,7 +60,7 @@ func (k *cluster) pids() (pids []int) {
 // startCluster starts the servers of a system. The caller must kill the cluster, also after an error.
 func (o *options) startCluster(ctx context.Context, dir string, s system) (*cluster, error) {
 	switch s.protocol {
-	case speakRaftd:
+	case speakRaftd, speakRaftdHTTP:
 		return startRaftd(ctx, dir, s.name, s.binary, o.profile != "")
 	case speakBare:
 		return startBare(ctx, dir, o.valueBytes)

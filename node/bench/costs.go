@@ -26,7 +26,7 @@ const (
 type costRow struct {
 	Op   string
 	Size int    // keys, watchers or contenders
-	Form string // how the client uses etcd, if there are several ways; empty for raftd
+	Form string // how the clients use the store, if there are several ways
 }
 
 // cost is one measurement of CPU time.
@@ -51,9 +51,9 @@ func (o *options) measures(ops ...string) bool {
 	return slices.ContainsFunc(ops, func(op string) bool { return slices.Contains(o.ops, op) })
 }
 
-// costSystems returns the builds of raftd, and etcd over gRPC, which costs etcd less than HTTP.
+// costSystems returns the systems with Go clients.
 func (o *options) costSystems() []system {
-	return slices.DeleteFunc(o.chosenSystems(), func(s system) bool { return s.protocol != speakRaftd && s.protocol != speakEtcdGRPC })
+	return slices.DeleteFunc(o.chosenSystems(), func(s system) bool { return !isLibrary(s.protocol) })
 }
 
 // measureCosts measures the chosen rows. Each repetition begins with a different system.
@@ -104,7 +104,7 @@ func (c *comparison) onNewCluster(ctx context.Context, t trial, plan func(trial)
 // meter runs `work`, which returns the number of its operations, and records the CPU time of all nodes meanwhile. A node that `work`
 // starts counts from its first instruction.
 func (t trial) meter(ctx context.Context, row costRow, work func() (ops int, err error)) error {
-	profiled := t.startProfile(ctx, t.system, t.rep, row.Op, row.Size)
+	profiled := t.startProfile(ctx, t.system, t.rep, row)
 	before, errBefore := takeSample(t.cluster.pids(), "")
 	ops, err := work()
 	after, errAfter := takeSample(t.cluster.pids(), "")
@@ -159,9 +159,9 @@ func inParallel(n int, work func(i int) (ops int, err error)) (sum int, err erro
 }
 
 // startProfile records a CPU profile of raftd's leader in the first repetition, if -profile asks for it. The channel gets the result.
-func (c *comparison) startProfile(ctx context.Context, s system, rep int, op string, size int) <-chan error {
+func (c *comparison) startProfile(ctx context.Context, s system, rep int, row costRow) <-chan error {
 	profiled := make(chan error, 1)
-	if c.profile == "" || s.protocol != speakRaftd || rep > 0 || op == opRestart {
+	if c.profile == "" || s.binary == "" || rep > 0 || row.Op == opRestart || row.Form == ownClients {
 		profiled <- nil
 		return profiled
 	}
@@ -171,7 +171,7 @@ func (c *comparison) startProfile(ctx context.Context, s system, rep int, op str
 		profiled <- err
 		return profiled
 	}
-	file := filepath.Join(c.profile, fmt.Sprintf("%s-%s-%d.pprof", s.name, op, size))
+	file := filepath.Join(c.profile, fmt.Sprintf("%s-%s-%d.pprof", s.name, row.Op, row.Size))
 	go func() { profiled <- saveProfile(ctx, s.cluster.debug[leader], file, c.warmup+c.measure) }()
 	return profiled
 }

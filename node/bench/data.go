@@ -20,9 +20,6 @@ const (
 	settling = 200 * time.Millisecond
 )
 
-// bulkWriter is a client that can write several keys in one transaction.
-type bulkWriter interface{ PutAll(pairs []pair) error }
-
 // measureData loads a new cluster, lists its keys, and restarts a follower.
 func (t trial) measureData(ctx context.Context, keys int) error {
 	err := t.measureBulk(ctx, keys)
@@ -66,7 +63,7 @@ func writeAll(writers []client, keys int, values values) error {
 				pairs[i].key = appendKey(pairs[i].key[:0], first+i)
 				pairs[i].value = values.fill(pairs[i].value, pairs[i].key, 1)
 			}
-			err = writers[w].(bulkWriter).PutAll(pairs)
+			err = writers[w].(library).putAll(pairs)
 		}
 		return 0, err
 	})
@@ -91,7 +88,7 @@ func (t trial) checkNode(ctx context.Context, node, keys int) error {
 	if err != nil {
 		return err
 	}
-	defer l.close()
+	defer l.Close()
 	return checkListing(ctx, l.listings()[0], keys, newValues(t.valueBytes))
 }
 
@@ -125,7 +122,7 @@ func (t trial) measureList(ctx context.Context, keys int) error {
 	if err != nil {
 		return err
 	}
-	defer library.close()
+	defer library.Close()
 
 	values := newValues(t.valueBytes)
 	for _, l := range library.listings() {

@@ -6,16 +6,17 @@
 //
 // # Method
 //
-//   - raftd: three processes with default flags; PUT /{key} and linearizable GET /{key}.
-//   - etcd-http: three processes that run etcd's server package with its defaults (etcd.go); POST /v3/kv/put and /v3/kv/range,
-//     linearizable.
-//   - etcd-grpc: the same processes, with clientv3. n concurrent requests share √n gRPC connections, as in etcd's own benchmark.
+// Each store has three processes with its default settings; etcd's run its server package (etcd.go). Reads are linearizable.
+//
+//   - raftd and etcd-grpc: the store's Go client with its default settings (library.go). n connections are n goroutines that share one
+//     client, which decides how many TCP connections it opens.
+//   - raftd-http and etcd-http: hand-written HTTP/1.1 (client.go), with PUT and GET /{key}, or POST /v3/kv/put and /v3/kv/range.
 //
 // Keys have 12 bytes, and values are JSON strings of 256 bytes. All requests go to the leader, and watchers connect to all nodes.
 //
 // For PUT and GET, all 10,000 keys exist before the first measurement. Each connection sends one request at a time. The load generator
 // (load.go) is a separate process on the same cores. It counts a request only if the reply is correct.
 //
-// The other rows (costs.go) divide the CPU time of all three nodes, in user space and in the kernel, by the number of operations. They run
-// on new clusters, and fail if a store has not done the work.
+// The other rows (costs.go) divide the CPU time of all three nodes, in user space and in the kernel, by the number of operations. They use
+// the Go clients, run on new clusters, and fail if a store has not done the work.
 package main

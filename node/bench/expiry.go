@@ -1,16 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	raftd "raftlab/node/client"
 )
 
 const (
@@ -25,24 +25,25 @@ type expirer interface {
 	anyExpiring(ctx context.Context) (bool, error)
 }
 
-func (c *raftClient) putExpiring(first int, ttl time.Duration) error {
-	j := append(c.json[:0], `{"then":[`...)
-	for i := range txnWrites {
-		j = fmt.Appendf(j, `{"put":"%s%d","value":"v","ttl":"%dms"},`, expiringPrefix, first+i, ttl.Milliseconds())
+func (l raftdLibrary) putExpiring(first int, ttl time.Duration) error {
+	puts := make([]raftd.Op, txnWrites)
+	for i := range puts {
+		puts[i] = raftd.OpPut(fmt.Sprint(expiringPrefix, first+i), raftd.Value{Data: []byte("v"), TTL: ttl})
 	}
-	c.json = append(bytes.TrimSuffix(j, []byte(",")), `]}`...)
-	return committed(post(c.http, &c.request, c.host, "/v1/txn", c.json))
+	_, err := l.client.Txn(l.ctx, raftd.Txn{Then: puts})
+	return err
 }
 
-func (c *raftClient) anyExpiring(ctx context.Context) (bool, error) {
-	var page struct{ Keys []struct{} }
-	err := ask(ctx, http.MethodGet, "http://"+c.host+"/v1/kv?limit=1&prefix="+expiringPrefix, &page)
-	return len(page.Keys) > 0, err
+func (l raftdLibrary) anyExpiring(ctx context.Context) (bool, error) {
+	for _, err := range l.client.List(ctx, expiringPrefix) {
+		return err == nil, err
+	}
+	return false, nil
 }
 
 // putExpiring gives each transaction one lease. etcd counts whole seconds.
-func (c *grpcClient) putExpiring(first int, ttl time.Duration) error {
-	lease, err := c.client.Grant(c.ctx, int64(ttl.Round(time.Second)/time.Second))
+func (l *etcdLibrary) putExpiring(first int, ttl time.Duration) error {
+	lease, err := l.client.Grant(l.ctx, int64(ttl.Round(time.Second)/time.Second))
 	if err != nil {
 		return err
 	}
@@ -50,13 +51,13 @@ func (c *grpcClient) putExpiring(first int, ttl time.Duration) error {
 	for i := range puts {
 		puts[i] = clientv3.OpPut(fmt.Sprint(expiringPrefix, first+i), "v", clientv3.WithLease(lease.ID))
 	}
-	_, err = c.client.Txn(c.ctx).Then(puts...).Commit()
+	_, err = l.client.Txn(l.ctx).Then(puts...).Commit()
 	return err
 }
 
 // anyExpiring asks for the leases, because a range of keys makes etcd count all of them, which would delay the measured writes.
-func (c *grpcClient) anyExpiring(ctx context.Context) (bool, error) {
-	r, err := c.client.Leases(ctx)
+func (l *etcdLibrary) anyExpiring(ctx context.Context) (bool, error) {
+	r, err := l.client.Leases(ctx)
 	return err == nil && len(r.Leases) > 0, err
 }
 
@@ -64,7 +65,7 @@ func (c *grpcClient) anyExpiring(ctx context.Context) (bool, error) {
 func (c *comparison) expiries(ctx context.Context, out io.Writer) error {
 	fmt.Fprintf(out, "\n| %d keys expire together | slowest write in the second before, ms | slowest write meanwhile, ms | all gone after, ms |\n|---|--:|--:|--:|\n", c.expiring)
 	for _, s := range c.systems {
-		if s.protocol != speakRaftd && s.protocol != speakEtcdGRPC {
+		if !isLibrary(s.protocol) {
 			continue
 		}
 		clients, closeAll, err := s.writers(ctx, bulkWriters)

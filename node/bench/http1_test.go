@@ -135,7 +135,7 @@ func TestNetHTTPUnderstandsTheRequests(t *testing.T) {
 		t.Cleanup(closeAll)
 		return clients[0]
 	}
-	raftd, etcd := ours(speakRaftd), ours(speakEtcdHTTP)
+	raftd, etcd := ours(speakRaftdHTTP), ours(speakEtcdHTTP)
 	if err := raftd.Put([]byte("key"), []byte(`"value"`)); err != nil {
 		t.Error(err)
 	}

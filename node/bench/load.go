@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"runtime/debug"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -37,6 +39,7 @@ type load struct {
 	Verify      int   // number of keys to read back
 	PIDs        []int // process ids of all servers, to measure their CPU time
 	Disk        string
+	Profile     string // file for a CPU profile of the load generator; may be empty
 }
 
 // measured is the result that the load generator writes to its standard output, as JSON.
@@ -81,6 +84,16 @@ func runLoad(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	// The heap of the load process is small, so Go's garbage collector would run often and take CPU time from the servers.
 	debug.SetGCPercent(400)
+	if spec.Profile != "" {
+		file, err := os.Create(spec.Profile)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		pprof.StartCPUProfile(file) // fails only if a profile is running
+		defer pprof.StopCPUProfile()
+	}
+
 	m, err := spec.run(ctx)
 	if err != nil {
 		return err

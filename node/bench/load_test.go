@@ -64,7 +64,7 @@ func runAgainst(t *testing.T, store http.Handler, spec load) *measured {
 	t.Helper()
 	server := httptest.NewServer(store)
 	defer server.Close()
-	spec.Protocol, spec.Target = speakRaftd, strings.TrimPrefix(server.URL, "http://")
+	spec.Protocol, spec.Target = speakRaftdHTTP, strings.TrimPrefix(server.URL, "http://")
 	spec.Members = []string{spec.Target, spec.Target}
 	spec.Connections, spec.Keys, spec.ValueBytes = 4, 50, 128
 	spec.FirstNumber, spec.Measure, spec.Verify = 1, 100*time.Millisecond, 40

@@ -26,7 +26,7 @@ func (t trial) measureLock(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		defer l.close()
+		defer l.Close()
 		clients = append(clients, l)
 	}
 

@@ -41,7 +41,7 @@ type options struct {
 	command     string // the command line that repeats this run
 }
 
-const usage = `raftbench compares the speed of raftd with etcd, over HTTP and gRPC, and with an HTTP server that stores nothing.
+const usage = `raftbench compares the speed of raftd with etcd: each through its Go client, and each over plain HTTP.
 
   raftbench -raftd bin/raftd          throughput and CPU time, about six minutes
   raftbench -raftd bin/raftd -quick   one short repetition, about a minute
@@ -54,7 +54,7 @@ const usage = `raftbench compares the speed of raftd with etcd, over HTTP and gR
 `
 
 var (
-	allSystems = []string{speakRaftd, speakEtcdHTTP, speakEtcdGRPC, speakBare}
+	allSystems = []string{speakRaftd, speakEtcdGRPC, speakRaftdHTTP, speakEtcdHTTP, speakBare}
 	defaultOps = []string{opPut, opGet, opBulk, opList, opRestart, opWatch, opLock}
 	allOps     = append(slices.Clone(defaultOps), opExpiry)
 )
@@ -74,7 +74,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 		o.raftd = append(o.raftd, raftdBinary{name, path})
 		return nil
 	})
-	f.StringVar(&systems, "systems", "raftd,etcd-http,etcd-grpc", "systems to measure, separated by commas; bare is an HTTP server that stores nothing")
+	f.StringVar(&systems, "systems", "raftd,etcd-grpc,raftd-http,etcd-http", "systems to measure, separated by commas; the first two use the Go clients, and bare is an HTTP server that stores nothing")
 	f.StringVar(&ops, "ops", strings.Join(defaultOps, ","), "rows to measure, separated by commas; there is also expiry")
 	f.StringVar(&connections, "conns", "1,64", "put and get: numbers of connections")
 	f.StringVar(&sizes, "sizes", "10000,100000", "bulk, list and restart: numbers of keys")
@@ -93,7 +93,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&o.dir, "dir", ".", "directory for temporary data, on a real disk")
 	f.StringVar(&o.disk, "disk", "", "name of the disk in /proc/diskstats; by default, the disk that holds -dir")
 	f.StringVar(&o.json, "json", "", "write all measurements to this `file`, one JSON object per line")
-	f.StringVar(&o.profile, "profile", "", "write CPU profiles of raftd's leader to this `directory`")
+	f.StringVar(&o.profile, "profile", "", "write CPU profiles of raftd's leader, and of the clients of put and get, to this `directory`")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -133,7 +133,7 @@ func (o *options) complete(systems, ops, connections, sizes string) (err error) 
 	}
 
 	switch {
-	case slices.Contains(o.systems, speakRaftd) && len(o.raftd) == 0:
+	case slices.ContainsFunc(o.systems, isRaftd) && len(o.raftd) == 0:
 		return errors.New("bench: the path of raftd is missing; use -raftd PATH, or remove raftd from -systems")
 	case o.watchers < 1:
 		return fmt.Errorf("bench: -watchers %d must be at least 1", o.watchers)
@@ -184,12 +184,12 @@ func parseSizes(flag, list string) (sizes []int, err error) {
 // chosenSystems returns the systems of -systems without clusters, and raftd once for each build.
 func (o *options) chosenSystems() (systems []system) {
 	for _, name := range o.systems {
-		if name != speakRaftd {
+		if !isRaftd(name) {
 			systems = append(systems, system{name: name, protocol: name})
 			continue
 		}
 		for _, r := range o.raftd {
-			systems = append(systems, system{name: r.name, protocol: speakRaftd, binary: r.path})
+			systems = append(systems, system{name: r.name + strings.TrimPrefix(name, speakRaftd), protocol: name, binary: r.path})
 		}
 	}
 	return systems

@@ -112,7 +112,7 @@ func (c *comparison) noise() string {
 }
 
 func (c *comparison) reportCells(w io.Writer) {
-	fmt.Fprint(w, "Medians [min–max]. CPU is in cores; µs/op is the CPU time of all nodes per operation.\n\n")
+	fmt.Fprint(w, "Medians [min–max]. CPU is in cores; µs/op is the CPU time of all nodes + that of the load per operation.\n\n")
 	fmt.Fprint(w, "| op | conns | system | ops/s | p50 ms | p99 ms | CPU leader | CPU followers | CPU load | µs/op | flushes/s | KiB/op to disk | CPU others |\n")
 	fmt.Fprint(w, "|---|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	for _, op := range c.throughputOps() {
@@ -154,13 +154,15 @@ func (c *comparison) reportCell(w io.Writer, op string, n int, system string) {
 		}
 		return cpu / float64(m.Ops) * 1e6
 	})
+	loadPerOp := of(func(m cell) float64 { return m.CPUSeconds / float64(m.Ops) * 1e6 })
 	flushes := of(perSecond(func(m cell) float64 { return orNaN(m.Flushes) }))
 	written := of(func(m cell) float64 { return orNaN(m.DiskBytes) / 1024 / float64(m.Ops) })
-	fmt.Fprintf(w, "| %s | %d | %s | %.0f [%.0f–%.0f] | %.2f | %.2f | %.2f | %s | %.2f | %.0f | %s | %s | %.2f |\n",
+	fmt.Fprintf(w, "| %s | %d | %s | %.0f [%.0f–%.0f] | %.2f | %.2f | %.2f | %s | %.2f | %.0f + %.0f | %s | %s | %.2f |\n",
 		strings.ToUpper(op), n, system, ops.median, ops.min, ops.max,
 		of(func(m cell) float64 { return milliseconds(m.P50) }).median, of(func(m cell) float64 { return milliseconds(m.P99) }).median,
 		of(perSecond(func(m cell) float64 { return m.CPULeader })).median, strings.Join(followers, " "),
-		of(perSecond(func(m cell) float64 { return m.CPUSeconds })).median, perOp.median, known("%.0f", flushes.median), known("%.1f", written.median),
+		of(perSecond(func(m cell) float64 { return m.CPUSeconds })).median, perOp.median, loadPerOp.median,
+		known("%.0f", flushes.median), known("%.1f", written.median),
 		of(perSecond(func(m cell) float64 { return m.CPUOther })).median)
 }
 
@@ -178,25 +180,33 @@ func known(format string, v float64) string {
 	return fmt.Sprintf(format, v)
 }
 
-// reportRatios writes the throughput of the first system, divided by the throughput of each of the other systems.
+// reportRatios compares like with like: the first system with a Go client with the others of this kind, and the same for plain HTTP.
 func (c *comparison) reportRatios(w io.Writer) {
-	if len(c.systems) < 2 {
+	var pairs [][2]string
+	first := map[bool]string{}
+	for _, s := range c.systems {
+		kind := isLibrary(s.protocol)
+		if first[kind] == "" {
+			first[kind] = s.name
+		} else {
+			pairs = append(pairs, [2]string{first[kind], s.name})
+		}
+	}
+	if len(pairs) == 0 {
 		return
 	}
-	first, others := c.systems[0], c.systems[1:]
-	fmt.Fprintf(w, "Operations per second of %s, divided by those of the other system in the same repetition: median [min–max].\n\n", first.name)
-	fmt.Fprint(w, "| op | conns |")
-	for _, s := range others {
-		fmt.Fprintf(w, " / %s |", s.name)
+
+	fmt.Fprint(w, "Ratios of the operations per second in the same repetition: median [min–max].\n\n| op | conns |")
+	for _, pair := range pairs {
+		fmt.Fprintf(w, " %s / %s |", pair[0], pair[1])
 	}
-	fmt.Fprint(w, "\n|---|--:|", strings.Repeat("--:|", len(others)))
+	fmt.Fprint(w, "\n|---|--:|", strings.Repeat("--:|", len(pairs)))
 	fmt.Fprintln(w)
 	for _, op := range c.throughputOps() {
 		for _, n := range c.connections {
 			fmt.Fprintf(w, "| %s | %d |", strings.ToUpper(op), n)
-			of := c.series(op, n, first.name, rate)
-			for _, s := range others {
-				r := spreadOf(ratios(of, c.series(op, n, s.name, rate)))
+			for _, pair := range pairs {
+				r := spreadOf(ratios(c.series(op, n, pair[0], rate), c.series(op, n, pair[1], rate)))
 				fmt.Fprintf(w, " %.2f [%.2f–%.2f] |", r.median, r.min, r.max)
 			}
 			fmt.Fprintln(w)
@@ -236,7 +246,10 @@ func (c *comparison) reportCosts(w io.Writer) {
 			continue
 		}
 
-		ours := perOp[series{costRow{Op: s.Op, Size: s.Size}, first}]
+		ours, hasForm := perOp[series{s.costRow, first}]
+		if !hasForm {
+			ours = perOp[series{costRow{Op: s.Op, Size: s.Size}, first}]
+		}
 		ratio := spreadOf(ratios(ours, perOp[s]))
 		words := costOperations[s.Op]
 		fmt.Fprintf(w, "| %s | %d %s | %s | %s | %s | %s | %.2f [%.2f–%.2f] |\n", s.Op, s.Size, words[1], words[0], cpuTime(spreadOf(ours).median),

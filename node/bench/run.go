@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -122,7 +123,7 @@ func (o *options) estimate() time.Duration {
 		}
 	}
 	if o.measures(opWatch) {
-		trials += perCluster + load*3/2
+		trials += perCluster + 2*load
 	}
 	if o.measures(opLock) {
 		trials += perCluster + load
@@ -156,24 +157,18 @@ func (c *comparison) measureSideBySide(ctx context.Context, stdout io.Writer) er
 
 // start starts every cluster and writes every key once, so that every read finds a value.
 func (c *comparison) start(ctx context.Context) error {
-	var etcd *cluster // HTTP and gRPC use the same cluster
+	started := map[system]*cluster{} // a store's Go client and its plain HTTP use the same cluster
 	for _, s := range c.chosenSystems() {
-		isEtcd := s.protocol == speakEtcdHTTP || s.protocol == speakEtcdGRPC
-		if isEtcd && etcd != nil {
-			s.cluster = etcd
-			c.systems = append(c.systems, s)
-			continue
+		store := system{name: strings.TrimSuffix(strings.TrimSuffix(s.name, "-http"), "-grpc"), binary: s.binary}
+		if started[store] == nil {
+			k, err := c.startCluster(ctx, c.work, s)
+			c.clusters = append(c.clusters, k) // also after an error, so that its processes are killed
+			if err != nil {
+				return err
+			}
+			started[store] = k
 		}
-
-		var err error
-		s.cluster, err = c.startCluster(ctx, c.work, s)
-		c.clusters = append(c.clusters, s.cluster) // also after an error, so that its processes are killed
-		if err != nil {
-			return err
-		}
-		if isEtcd {
-			etcd = s.cluster
-		}
+		s.cluster = started[store]
 		c.systems = append(c.systems, s)
 	}
 
@@ -218,7 +213,7 @@ func (c *comparison) all(ctx context.Context) error {
 }
 
 func (c *comparison) cell(ctx context.Context, rep int, op string, connections int, s system) (cell, error) {
-	profiled := c.startProfile(ctx, s, rep, op, connections)
+	profiled := c.startProfile(ctx, s, rep, costRow{Op: op, Size: connections})
 	m, leader, err := c.load(ctx, s, op, connections)
 	if err := errors.Join(err, <-profiled); err != nil {
 		return cell{}, err
@@ -234,7 +229,7 @@ func (c *comparison) cell(ctx context.Context, rep int, op string, connections i
 			out.CPUFollowers = append(out.CPUFollowers, cpu)
 		}
 	}
-	fmt.Fprintf(c.stderr, "%d/%d %s %3d %-9s %7.0f/s  p50 %-9v p99 %-9v other cpu %.2f%s\n", rep+1, c.reps, op, connections, s.name,
+	fmt.Fprintf(c.stderr, "%d/%d %s %3d %-10s %7.0f/s  p50 %-9v p99 %-9v other cpu %.2f%s\n", rep+1, c.reps, op, connections, s.name,
 		float64(m.Ops)/m.Seconds, m.P50.Round(time.Microsecond), m.P99.Round(time.Microsecond), m.CPUOther/m.Seconds, out.remark())
 	return out, nil
 }
@@ -273,9 +268,13 @@ func (c *comparison) load(ctx context.Context, s system, op string, connections 
 	if c.follower {
 		target = (leader + 1) % len(s.cluster.addresses)
 	}
+	var profile string
+	if c.profile != "" && op != opFill {
+		profile = filepath.Join(c.profile, fmt.Sprintf("%s-%s-%d-client.pprof", s.name, op, connections))
+	}
 	m, err := s.cluster.load(ctx, target, load{
 		Protocol: s.protocol, Op: op, Connections: connections, Keys: c.keys, ValueBytes: c.valueBytes,
-		Warmup: c.warmup, Measure: c.measure, Verify: c.verify, PIDs: pids, Disk: c.disk,
+		Warmup: c.warmup, Measure: c.measure, Verify: c.verify, PIDs: pids, Disk: c.disk, Profile: profile,
 	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("bench: measure %s, %s with %d connections: %w", s.name, op, connections, err)

@@ -134,7 +134,7 @@ func (s *soak) load(ctx context.Context, began time.Time) (*measured, error) {
 		}
 	}()
 	m, err := s.cluster.load(ctx, leader, load{
-		Protocol: speakRaftd, Op: opPut, Connections: s.connections, Keys: s.keys, ValueBytes: s.valueBytes, Measure: s.slice, Verify: 200,
+		Protocol: speakRaftdHTTP, Op: opPut, Connections: s.connections, Keys: s.keys, ValueBytes: s.valueBytes, Measure: s.slice, Verify: 200,
 	})
 	close(done)
 	if err != nil {

@@ -3,35 +3,33 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// These are the ways in which watchers connect to etcd. Each watcher of raftd has its own connection.
+// These are the ways in which watchers are spread over Go clients.
 const (
-	ownConnections    = "a connection per watcher"
-	sharedConnections = "√n shared connections"
+	sharedClients = "√n clients"
+	ownClients    = "a client per watcher"
 )
 
 // measureWatch counts each event that reaches a watcher as an operation.
 func (t trial) measureWatch(ctx context.Context) error {
-	if t.protocol == speakRaftd {
-		return t.measureFanOut(ctx, "", t.watchers)
-	}
-
 	// In the other order, the large heap of many connections would hide the cost of garbage collection.
-	err := t.measureFanOut(ctx, sharedConnections, grpcConnections(t.watchers))
+	err := t.measureFanOut(ctx, sharedClients, int(math.Sqrt(float64(t.watchers))))
 	if err != nil {
 		return err
 	}
-	return t.measureFanOut(ctx, ownConnections, t.watchers)
+	return t.measureFanOut(ctx, ownClients, t.watchers)
 }
 
-func (t trial) measureFanOut(ctx context.Context, form string, connections int) error {
+func (t trial) measureFanOut(ctx context.Context, form string, clients int) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	a := &audience{key: appendKey(nil, 0), watchers: t.watchers, fail: fail}
-	err := a.connect(ctx, t.system, connections)
+	err := a.connect(ctx, t.system, clients)
 	if err != nil {
 		return err
 	}
@@ -65,6 +63,34 @@ type watchedWrite struct {
 	number  string // as the value contains it
 	missing atomic.Int64
 	done    chan struct{}
+}
+
+// connect opens the watches with clients of each node in turn, and returns when all are established. They end with the context.
+func (a *audience) connect(ctx context.Context, s system, clients int) error {
+	libraries := make([]library, clients)
+	for i := range libraries {
+		l, err := openLibrary(ctx, s.protocol, s.cluster.addresses[i%len(s.cluster.addresses)])
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { l.Close() })
+		libraries[i] = l
+	}
+
+	changed := func(value []byte) { a.arrived(value[valueNumberAt:][:valueNumber]) }
+	var established sync.WaitGroup
+	connecting := make(chan struct{}, 64) // more at once would overflow the queues of the listeners
+	for i := range a.watchers {
+		connecting <- struct{}{}
+		established.Add(1)
+		ready := sync.OnceFunc(func() { <-connecting; established.Done() })
+		go func() {
+			defer ready()
+			a.fail(libraries[i%clients].watch(ctx, string(a.key), ready, changed))
+		}()
+	}
+	established.Wait()
+	return context.Cause(ctx)
 }
 
 // arrived counts an event, and checks that it is that of the current write.
