@@ -41,13 +41,16 @@ type Options struct {
 	MemoryBytes int64         // largest heap of all searches together, including garbage; default 1 GiB
 	Parallel    int           // largest number of keys that are checked at the same time; default 4
 	Steps       int64         // most steps in the search for one key; by default unlimited
+	// PorcupineSteps is the number of steps in which porcupine may search each key on its own, before it is given an order to confirm.
+	// By default, it gets only a few for each operation.
+	PorcupineSteps int64
 	// Initial is the value that each register has before its first write. If Initial is nil, the keys are absent at first.
 	Initial *string
 }
 
 // Validate returns an error if a limit is negative.
 func (o Options) Validate() error {
-	if min(int64(o.KeyTimeout), int64(o.Timeout), o.MemoryBytes, int64(o.Parallel), o.Steps) < 0 {
+	if min(int64(o.KeyTimeout), int64(o.Timeout), o.MemoryBytes, int64(o.Parallel), o.Steps, o.PorcupineSteps) < 0 {
 		return fmt.Errorf("linearizability: a limit is negative: %+v", o)
 	}
 	return nil
@@ -392,6 +395,8 @@ type Finding struct {
 	CheckedBy string `json:"checked_by,omitempty"`
 	// ByPorcupine is the number of keys or objects for which porcupine reached a verdict.
 	ByPorcupine int `json:"-"`
+	// ByOwnSearch is the number of keys or objects that only raftlab's search could decide. Porcupine has at most confirmed its order.
+	ByOwnSearch int `json:"-"`
 	// If the verdict is not Pass, Reason says why in one sentence, and names the operations that prove it.
 	Reason string `json:"reason,omitempty"`
 	// Operations are the ids of the operations that prove it; the first one shows the violation.

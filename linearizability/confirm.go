@@ -27,7 +27,9 @@ type opinion struct {
 func (k *KeyReport) confirm(ctx context.Context, p part, own opinion, spareSteps int64, options Options) bool {
 	k.Porcupine = Undecided
 	k.Guided = false
-	options = options.brief()
+	if options.PorcupineSteps == 0 {
+		options = options.brief()
+	}
 	operations := int64(len(p.ops))
 	if entryBudget(options.shareBytes(), len(p.ops)) < operations {
 		return true // the search would reach its limit before the end of any order
@@ -43,7 +45,7 @@ func (k *KeyReport) confirm(ctx context.Context, p part, own opinion, spareSteps
 	if own.verdict == Fail {
 		spareSteps = stepsPerHistory
 	}
-	ask(p.ops, stepsPerOperation*operations+spareSteps)
+	ask(p.ops, max(stepsPerOperation*operations+spareSteps, options.PorcupineSteps))
 
 	if k.Porcupine == Undecided && own.verdict == Pass {
 		ask(narrowed(p.ops, own.line), int64(k.InFlight+1)*operations) // enough to try each open operation at each position
@@ -121,6 +123,7 @@ func (f *Finding) noteCheckers(keys []KeyReport, noun string) {
 	}
 
 	f.ByPorcupine = checked
+	f.ByOwnSearch = guided + ownOnly
 	f.CheckedBy = text
 	f.Examined += "; " + text
 }

@@ -39,6 +39,30 @@ func TestPorcupineChecksAKeyWithManyUnknownOutcomesInFewSteps(t *testing.T) {
 	}
 }
 
+func TestWithMoreStepsPorcupineNeedsNoProposedOrder(t *testing.T) {
+	var usual, patient int
+	for seed := range uint64(10) {
+		ops := legal(rand.New(rand.NewPCG(seed, 5)).IntN, shape{operations: 100, spread: 4, unknowns: 5, cas: 20, deletes: 10})
+		c := checker{newRegister: newRegister}
+		if c.checkKey(t.Context(), ops, Options{}.withDefaults()).Guided {
+			usual++
+		}
+		if k := c.checkKey(t.Context(), ops, Options{PorcupineSteps: 10_000_000}.withDefaults()); k.Guided || k.Porcupine != Pass {
+			patient++
+		}
+	}
+	if usual == 0 || patient > 0 {
+		t.Errorf("porcupine needed help with %d histories by default, and with %d when it had more steps", usual, patient)
+	}
+}
+
+func TestAFindingCountsTheKeysThatPorcupineHasNotSearchedItself(t *testing.T) {
+	keys := []KeyReport{{Verdict: Pass, Porcupine: Pass}, {Verdict: Pass, Porcupine: Pass, Guided: true}, {Verdict: Pass, Porcupine: Undecided}}
+	if f := (Report{Keys: keys}).Finding(); f.ByPorcupine != 2 || f.ByOwnSearch != 2 {
+		t.Errorf("got %+v", f)
+	}
+}
+
 func TestNoProposedOrderMakesPorcupinePassAViolation(t *testing.T) {
 	for seed := range uint64(5000) {
 		random := rand.New(rand.NewPCG(seed, 6))

@@ -55,6 +55,7 @@ func collections(name string, own func([]operation, *findings), model func(readR
 			f = linearizability.Finding{Verdict: linearizability.Undecided, Reason: disagreement, Examined: f.Examined}
 		}
 		f.ByPorcupine = checked
+		f.ByOwnSearch = keys - checked
 		f.CheckedBy = fmt.Sprintf("%d of %s checked by porcupine", checked, count(keys, "key"))
 		f.Examined += "; " + f.CheckedBy
 		return f

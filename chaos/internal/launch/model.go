@@ -7,6 +7,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/history/models"
 	"raftlab/internal/text/suggest"
+	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
 
@@ -14,7 +15,7 @@ import (
 func (p *Plan) findModel() (err error) {
 	names := strings.FieldsFunc(p.Model, func(r rune) bool { return r == ',' || r == ' ' })
 	if len(names) == 0 {
-		return nil
+		return p.limitPorcupine()
 	}
 
 	source := "--model"
@@ -42,6 +43,14 @@ func (p *Plan) findModel() (err error) {
 		return usage("%s %s: %w", source, names[i], err)
 	}
 	return nil
+}
+
+// limitPorcupine passes Request.PorcupineSteps on to the usual checkers of the workload.
+func (p *Plan) limitPorcupine() (err error) {
+	if p.PorcupineSteps > 0 {
+		p.workload, err = p.workload.JudgedBy(judge.Options{Limits: linearizability.Options{PorcupineSteps: p.PorcupineSteps}})
+	}
+	return err
 }
 
 // runModels returns the models of `raftlab check` that can judge a workload.
