@@ -3,6 +3,9 @@ package chaostest
 import (
 	"flag"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"strings"
@@ -19,10 +22,8 @@ func again(t *testing.T, seed uint64, schedule string) string {
 		words = append(words, ScheduleVariable+"="+quote(schedule))
 	}
 	words = append(words, fmt.Sprintf("%s=%d go test -count=1 -run", SeedVariable, seed), quote(pattern(t.Name())))
-	if info, ok := debug.ReadBuildInfo(); ok {
-		if pkg, ok := strings.CutSuffix(info.Path, ".test"); ok && pkg != "command-line-arguments" { // the name of a list of files
-			words = append(words, pkg)
-		}
+	for _, source := range sources() {
+		words = append(words, quote(source))
 	}
 	for i, own := range ownFlags() {
 		if i == 0 {
@@ -31,6 +32,44 @@ func again(t *testing.T, seed uint64, schedule string) string {
 		words = append(words, quote(own))
 	}
 	return strings.Join(words, " ")
+}
+
+// sourceDir is the directory of the test's files, in which `go test` starts it.
+var sourceDir, _ = os.Getwd()
+
+// sources returns the arguments of `go test` that select the package of this test.
+func sources() []string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return nil
+	}
+	pkg, isTest := strings.CutSuffix(info.Path, ".test")
+	switch {
+	case !isTest:
+		return nil
+	case pkg != "command-line-arguments": // Go's name for a list of files, which it does not record
+		return []string{pkg}
+	}
+	return sourcesIn(sourceDir)
+}
+
+// sourcesIn returns the directory itself, or its files if it is outside of any module.
+func sourcesIn(dir string) []string {
+	if isInModule(dir) {
+		return []string{dir}
+	}
+
+	names, _ := fs.Glob(os.DirFS(dir), "*.go") // the pattern is valid
+	for i, name := range names {
+		names[i] = filepath.Join(dir, name)
+	}
+	return names
+}
+
+func isInModule(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "go.mod"))
+	parent := filepath.Dir(dir)
+	return err == nil || parent != dir && isInModule(parent)
 }
 
 // pattern returns the value of -run that selects only the test with this name.
