@@ -223,6 +223,9 @@ func (s *System) Guarantees() *control.Guarantees {
 	}
 }
 
+// PreVotes returns true: a node begins a term only after a majority has granted it a pre-vote.
+func (s *System) PreVotes() bool { return true }
+
 // ExpectedExits matches the errors with which raftd ends on purpose. Such an exit gives no warning, but still needs a fault as its cause.
 // If closing the log fails too, that error is a second line.
 func (s *System) ExpectedExits() *regexp.Regexp {

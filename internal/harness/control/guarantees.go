@@ -21,6 +21,11 @@ type Guarantor interface {
 	Guarantees() *Guarantees
 }
 
+// PreVoter is a system that may declare that its nodes ask for pre-votes before they begin a term (Raft thesis, §9.6).
+type PreVoter interface {
+	PreVotes() bool
+}
+
 // The clients of a Guarantor begin Result.Error with one of these texts if a failure says nothing about Operation.Node.
 const (
 	// Provoked is for a failure that the client has brought about itself, for example by a timeout of a millisecond.

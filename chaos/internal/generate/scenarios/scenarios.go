@@ -193,7 +193,17 @@ func (s Scenario) ScheduleOn(b control.Able, system harness.System, seed uint64,
 	if s.template != nil {
 		return s.template.ScheduleOn(context.Background(), b, system, seed)
 	}
+
+	voter, declares := harness.Capability[control.PreVoter](system)
+	if declares && voter.PreVotes() {
+		s.sequels = slices.DeleteFunc(slices.Clone(s.sequels), needsRival)
+	}
 	return s.Schedule(seed, c), nil
+}
+
+// needsRival reports whether a plan waits for a second candidate in one term, which pre-vote prevents.
+func needsRival(plan string) bool {
+	return slices.ContainsFunc(OfPlans(plan).Plan(), func(item chain.Item) bool { return item.Has(chain.Rival) })
 }
 
 // Schedule returns one run of a scenario of the hunt.

@@ -6,6 +6,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
+	"raftlab/harness/systems/raftkv"
 )
 
 func TestEachScenarioHasAValidSchedule(t *testing.T) {
@@ -65,6 +68,16 @@ func TestEachTourHasAValidScheduleAndIsNotHunted(t *testing.T) {
 	for _, s := range tours {
 		if err := s.Schedule(1, Cluster{Virtual: true}).Validate(); err != nil || s.IsHunted() {
 			t.Errorf("%s: hunted: %t, error: %v", s.Name, s.IsHunted(), err)
+		}
+	}
+}
+
+func TestAStoreWithPreVoteGetsNoSequelThatWaitsForARival(t *testing.T) {
+	s, _ := Named("voter-power-loss")
+	for system, lines := range map[harness.System]int{&httpkv.System{}: 2, raftkv.New(raftkv.Options{}): 1} {
+		run, _ := s.ScheduleOn(nil, system, 1, Cluster{Virtual: true})
+		if len(run.Events) != lines {
+			t.Errorf("%s: want %d lines, got\n%s", system.Name(), lines, run)
 		}
 	}
 }
