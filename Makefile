@@ -8,6 +8,8 @@ MUTANT  ?= local-read
 S       ?=
 TESTFLAGS ?=
 GOBUILD := GOGC=400 go build -ldflags=-s
+# With empty caches, Go compiles for minutes without a word. A recipe that begins with this reports every 30 seconds until it ends.
+STILL_COMPILING = { while sleep 30 >/dev/null 2>&1 && kill -0 $$$$ 2>/dev/null; do echo "still compiling"; done & }; trap "kill $$!" EXIT;
 # Only the lab decides whether there is a container engine, and which one. GOOS and GOARCH may be those of an image.
 ENGINE  := GOOS= GOARCH= go run -ldflags=-s ./harness/cluster/docker/internal/engine
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
@@ -40,7 +42,8 @@ build: lab ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-
 
 # The lab itself compiles the raftd that it tests, and builds its image.
 lab:
-	$(GOBUILD) -o bin/raftlab ./chaos/cmd/raftlab
+	@echo "compiling bin/raftlab; the first time takes a few minutes"
+	@$(STILL_COMPILING) $(GOBUILD) -o bin/raftlab ./chaos/cmd/raftlab
 
 # An installed raftlab carries the programs of the nodes for Linux, so that it needs neither Go nor this source.
 PREFIX  ?= /usr/local

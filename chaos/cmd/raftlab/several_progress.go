@@ -22,10 +22,8 @@ func runShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) ba
 	announceBatch(ctx, stdout, b.Requests)
 	toRun := sets.Filter(b.Requests, func(r batch.Request) bool { return r.Skipped == "" })
 	progress := &batchProgress{console: newConsole(stdout), total: len(toRun), began: time.Now()}
-	if progress.console.live {
-		stop := progress.show()
-		defer stop()
-	}
+	stop := progress.show()
+	defer stop()
 
 	watched := b
 	watched.Execute = func(ctx context.Context, row *batch.Row) error {
@@ -61,8 +59,8 @@ func announceBatch(ctx context.Context, stdout io.Writer, requests []batch.Reque
 	}
 }
 
-// batchProgress shows how far a batch has come. A terminal gets a status line that is updated in place. A pipe gets a line after each
-// quarter of a long batch, so a CI log stays short.
+// batchProgress shows how far a batch has come. A terminal gets a status line that is updated in place. A pipe gets that line after
+// each pipeInterval, so a CI log is short, but never silent for long.
 type batchProgress struct {
 	console *console
 	total   int
@@ -74,19 +72,27 @@ type batchProgress struct {
 	done, failed int
 }
 
-// longBatch is the number of runs from which a pipe gets progress lines.
-const longBatch = 8
+const pipeInterval = 30 * time.Second
 
-// show keeps the elapsed time in the status line current. The returned function erases the line.
+// show keeps the status current. The returned function erases the line of a terminal.
 func (p *batchProgress) show() (stop func()) {
+	interval := pipeInterval
+	output := p.console.line
+	if p.console.live {
+		interval = time.Second
+		output = p.console.overwrite
+	}
+
 	stopped := make(chan struct{})
 	var clock sync.WaitGroup
 	clock.Go(func() {
-		ticks := time.Tick(time.Second)
+		ticks := time.Tick(interval)
 		for {
 			select {
 			case <-ticks:
-				p.update(func() {})
+				p.mu.Lock()
+				output(p.status())
+				p.mu.Unlock()
 			case <-stopped:
 				return
 			}
@@ -114,11 +120,6 @@ func (p *batchProgress) finish(row batch.Row) {
 		if row.Verdict == chaos.Fail {
 			p.failed++
 		}
-
-		endsQuarter := 4*p.done/p.total > 4*(p.done-1)/p.total && p.done < p.total
-		if !p.console.live && p.total >= longBatch && endsQuarter {
-			p.console.line(p.counts())
-		}
 	})
 }
 
@@ -137,18 +138,16 @@ func (p *batchProgress) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change()
-
-	status := p.counts()
-	if len(p.running) > 0 {
-		status += "; running " + strings.Join(p.running, ", ")
-	}
-	p.console.overwrite(status)
+	p.console.overwrite(p.status())
 }
 
-func (p *batchProgress) counts() string {
+func (p *batchProgress) status() string {
 	text := fmt.Sprintf("%6.0fs %d of %d runs done", time.Since(p.began).Seconds(), p.done, p.total)
 	if p.failed > 0 {
 		text += fmt.Sprintf(", %d failed", p.failed)
+	}
+	if len(p.running) > 0 {
+		text += "; running " + strings.Join(p.running, ", ")
 	}
 	return text
 }

@@ -3,9 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
@@ -82,16 +82,23 @@ func TestATerminalShowsWhatRunsAndWhatHasFailedInOneLine(t *testing.T) {
 	}
 }
 
-func TestAPipeGetsThreeProgressLinesForAnyNumberOfRuns(t *testing.T) {
-	var said strings.Builder
-	progress := batchProgress{console: newConsole(&said), total: 1000, began: time.Now()}
-	for range progress.total {
-		progress.finish(batch.Row{})
-	}
+func TestAPipeGetsAProgressLineTwiceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		progress := batchProgress{console: newConsole(&said), total: 1000, began: time.Now()}
+		stop := progress.show()
+		progress.start(batch.Row{Request: batch.Request{Name: "slow"}})
+		for range 500 {
+			progress.finish(batch.Row{})
+		}
+		time.Sleep(70 * time.Second)
+		stop()
 
-	if !regexp.MustCompile(`^( +\d+s (250|500|750) of 1000 runs done\n){3}$`).MatchString(said.String()) {
-		t.Errorf("got %q", said.String())
-	}
+		want := "    30s 500 of 1000 runs done; running slow\n    60s 500 of 1000 runs done; running slow\n"
+		if said.String() != want {
+			t.Errorf("got %q", said.String())
+		}
+	})
 }
 
 func TestRunsThatWaitForTheSameBuildShareOneNote(t *testing.T) {

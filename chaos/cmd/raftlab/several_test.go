@@ -88,7 +88,7 @@ func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	}
 }
 
-var unstartedRows = regexp.MustCompile(`default +\w+ +registers +- +0 +- +- +ENVIRONMENT\nkill-leader +\w+ +registers +- +0 +- +- +ENVIRONMENT\n`)
+var unstartedRows = regexp.MustCompile(`default +\w+ +registers +- +- +- +- +ENVIRONMENT\nkill-leader +\w+ +registers +- +- +- +- +ENVIRONMENT\n`)
 
 // The program of the nodes is /usr/bin/false, so neither run can start its cluster. The table must still have a row for each run, and
 // the worst verdict sets the exit code.

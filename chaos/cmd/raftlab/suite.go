@@ -40,6 +40,9 @@ type suiteRow struct {
 // patience is above the default timeout of a request of raftd.
 const patience = 6 * time.Second
 
+// porcupineSteps lets porcupine search every key of a row in real time itself. Most keys need a few hundred steps.
+const porcupineSteps = 10_000_000
+
 // realTimeRows has partitions, kills and membership churn in real containers, checked by porcupine. The longest runs come first.
 var realTimeRows = []suiteRow{
 	{scenario: "default", workload: "registers", nodes: 3},
@@ -162,6 +165,7 @@ func suiteRequests(first *launch.Plan, part string, noVirtualTime error) (reques
 				return err
 			}
 			request := batch.Of(p)
+			request.InSuite = true
 			request.Name = strings.TrimSuffix(row.scenario+"/"+row.workload, "/registers")
 			requests = append(requests, request)
 		}
@@ -201,6 +205,9 @@ func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
 	r.ExactWorkload = true
 	r.Nodes = row.nodes
 	r.ExactNodes = true
+	if backend != "virtual" {
+		r.PorcupineSteps = porcupineSteps
+	}
 	if row.patient {
 		r.OperationTimeout = cmp.Or(r.OperationTimeout, patience)
 	}

@@ -88,7 +88,7 @@ var figureHeads = []string{"WHERE", "WORKLOAD", "FAULTS", "OPS", "RECOVERY TIME"
 // figureCells sums up the tries of one plan, in the order of figureHeads.
 func (t Table) figureCells(faultWidth int) []string {
 	sum := t.figures()
-	return []string{t[0].Where, t[0].workload(), sum.faultText(faultWidth), humanize.Thousands(sum.operations), sum.recoveryText(), t.checker()}
+	return []string{t[0].Where, t[0].workload(), sum.faultText(faultWidth), sum.operationText(), sum.recoveryText(), t.checker()}
 }
 
 // cell returns the worst verdict of the tries, with the first check that has failed.
@@ -111,7 +111,7 @@ func (t Table) cell() string {
 
 // remarkLines returns the first remarks, each cut to one line, and counts the others. A remark of a single scenario names it.
 func (t Table) remarkLines() (lines []string) {
-	remarks := t.remarks()
+	remarks := t.remarks(Row.news)
 	shown := len(remarks)
 	if shown > remarkLinesMax {
 		shown = remarkLinesMax - 1

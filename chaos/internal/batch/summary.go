@@ -71,7 +71,7 @@ func (t Table) summary() summaryPage {
 	}
 
 	page.Groups = t.runGroups()
-	for _, text := range t.remarks() {
+	for _, text := range t.remarks(Row.remarks) {
 		page.Remarks = append(page.Remarks, remark{text, t.links(t.withRemark(text))})
 	}
 	return page
@@ -104,7 +104,8 @@ func (t Table) totals() []total {
 		totals = append(totals, total{"longest recovery time", sum.recoveryText(), "in " + t.nameOf(slowest)})
 	}
 	if real.ranPorcupine() {
-		totals = append(totals, total{"checked by porcupine", fmt.Sprintf("%d of %d", len(t.withPorcupine()), len(t.scenarios())), "scenarios"})
+		searched := sets.Filter(t.scenarios(), Table.porcupineSearchedAll)
+		totals = append(totals, total{"checked by porcupine", fmt.Sprintf("%d of %d", len(searched), len(t.scenarios())), "scenarios, in all keys"})
 	}
 	for _, row := range simulated {
 		if row.Simulated != nil && row.Simulated.Seeds > 0 {
@@ -140,7 +141,7 @@ func (t Table) runGroups() (groups []runGroup) {
 	}
 
 	described := map[string]bool{}
-	for _, rows := range t.groupedBy(heading) {
+	for _, rows := range t.groupedBy(func(row Row) string { return heading(row) + Table{row}.checker() }) {
 		group := runGroup{Heading: heading(rows[0])}
 		if rows.checker() != none {
 			group.Checker = rows.checker()
@@ -150,7 +151,7 @@ func (t Table) runGroups() (groups []runGroup) {
 			sum := Table{row}.figures()
 			run := pageRun{
 				link: link{row.scenario() + t.seedSuffix(row), row.link()}, Verdict: row.Verdict, Timeline: timelineOf(row.Result),
-				Faults: sum.faultText(math.MaxInt), Operations: humanize.Thousands(sum.operations), Recovery: sum.recoveryText(),
+				Faults: sum.faultText(math.MaxInt), Operations: sum.operationText(), Recovery: sum.recoveryText(),
 			}
 			if !described[row.Does] {
 				run.About = row.Does

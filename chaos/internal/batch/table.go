@@ -130,6 +130,13 @@ func (f figures) faultText(width int) string {
 // none fills a cell without a value.
 const none = "-"
 
+func (f figures) operationText() string {
+	if f.operations == 0 {
+		return none
+	}
+	return humanize.Thousands(f.operations)
+}
+
 func (f figures) recoveryText() string {
 	if f.recovery == 0 {
 		return none
@@ -148,9 +155,13 @@ var checkerNames = map[string]string{
 
 // checker names what checked the histories of the tries of one plan.
 func (t Table) checker() string {
-	if t.ranPorcupine() {
+	switch {
+	case t.porcupineSearchedAll():
 		return "porcupine"
+	case t.ranPorcupine():
+		return "own search + porcupine"
 	}
+
 	for _, row := range t {
 		checks := row.HistoryChecks()
 		switch {
@@ -165,18 +176,22 @@ func (t Table) checker() string {
 
 // ranPorcupine reports whether porcupine reached a verdict for any key of any row.
 func (t Table) ranPorcupine() bool {
-	return slices.ContainsFunc(t, func(row Row) bool {
-		return slices.ContainsFunc(row.Checks, func(c chaos.Check) bool { return c.ByPorcupine > 0 })
-	})
+	return t.hasCheck(func(c chaos.Check) bool { return c.ByPorcupine > 0 })
+}
+
+// porcupineSearchedAll reports whether porcupine decided every key of every row without an order from raftlab's search.
+func (t Table) porcupineSearchedAll() bool {
+	return t.ranPorcupine() && !t.hasCheck(func(c chaos.Check) bool { return c.ByOwnSearch > 0 })
+}
+
+func (t Table) hasCheck(is func(chaos.Check) bool) bool {
+	return slices.ContainsFunc(t, func(row Row) bool { return slices.ContainsFunc(row.Checks, is) })
 }
 
 // scenarios returns the cases that have real nodes and that this machine can run.
 func (t Table) scenarios() []Table {
 	return Table(sets.Filter(t, func(row Row) bool { return row.SimulatorSeeds == 0 && row.Skipped == "" })).cases()
 }
-
-// withPorcupine returns the scenarios in which porcupine ran.
-func (t Table) withPorcupine() []Table { return sets.Filter(t.scenarios(), Table.ranPorcupine) }
 
 // remarks returns the warnings and the coverage limits of a run.
 func (r Row) remarks() []string {
@@ -187,13 +202,21 @@ func (r Row) remarks() []string {
 	return lines
 }
 
-// remarks returns the remarks of all runs, each once, with the warnings first.
-func (t Table) remarks() (lines []string) {
+// news returns the remarks on which the reader of the console can act.
+func (r Row) news() []string {
+	if r.InSuite {
+		return r.remarks()[:len(r.Warnings)]
+	}
+	return r.remarks()
+}
+
+// remarks returns some remarks of all runs, each once, with the warnings first.
+func (t Table) remarks(of func(Row) []string) (lines []string) {
 	for _, row := range t {
 		lines = sets.Union(lines, row.remarks()[:len(row.Warnings)])
 	}
 	for _, row := range t {
-		lines = sets.Union(lines, row.remarks())
+		lines = sets.Union(lines, of(row))
 	}
 	return lines
 }
@@ -208,7 +231,8 @@ func (t Table) Shown() string {
 
 	hasHistory := slices.ContainsFunc(t, func(row Row) bool { return len(row.HistoryChecks()) > 0 })
 	if hasHistory {
-		parts = append(parts, fmt.Sprintf("porcupine ran in %d of %s", len(t.withPorcupine()), humanize.Count(len(t.scenarios()), "scenario")))
+		ran := sets.Filter(t.scenarios(), Table.ranPorcupine)
+		parts = append(parts, fmt.Sprintf("porcupine ran in %d of %s", len(ran), humanize.Count(len(t.scenarios()), "scenario")))
 	}
 
 	skipped := len(t.With(chaos.Nothing))

@@ -90,10 +90,40 @@ func TestTheLineOfAClusterNamesItsWorkloadItsVerifiedFaultsAndItsChecker(t *test
 	want := "SCENARIO WHERE WORKLOAD FAULTS OPS RECOVERY TIME CHECKER RESULT " +
 		"default containers registers kill 2,485 900ms porcupine PASS " +
 		"default virtual time registers kill 2,485 900ms porcupine PASS " +
-		"kill-all containers transactions - 0 - txn cycles PASS " +
-		"not covered: 1 other fault had no visible effect"
+		"kill-all containers transactions - - - txn cycles PASS " +
+		"not covered: 1 of 2 faults had no visible effect"
 	if got != want {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestARowSaysIfRaftlabsSearchHasDecidedAKey(t *testing.T) {
+	confirmed := ended("halves", "raftd", chaos.Pass)
+	confirmed.Checks[0].ByOwnSearch = 1
+	table := Table{ended("default", "raftd", chaos.Pass), confirmed}
+
+	if got := printed(table); !regexp.MustCompile(`default .*-  +porcupine +PASS\nhalves .* own search \+ porcupine +PASS`).MatchString(got) {
+		t.Errorf("got\n%s", got)
+	}
+	page := written(t, table, t.TempDir(), HTMLFile)
+	for _, want := range []string{"checker: porcupine", "checker: own search &#43; porcupine", "<dd>1 of 2</dd><p>scenarios"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
+
+func TestTheSuitePrintsItsWarningsAndLeavesItsLimitsToThePage(t *testing.T) {
+	row := ended("a", "raftd", chaos.Pass)
+	row.InSuite = true
+	row.Limits = []string{"a permanent limit"}
+	row.Warnings = []string{"a weakness"}
+
+	if got := printed(Table{row}); !strings.HasSuffix(got, "PASS\nwarning a weakness (a)\n") {
+		t.Errorf("got\n%s", got)
+	}
+	if !strings.Contains(written(t, Table{row}, t.TempDir(), HTMLFile), "a permanent limit") {
+		t.Error("the page lacks the limit")
 	}
 }
 

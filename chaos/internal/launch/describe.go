@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/run"
 	"raftlab/harness"
 	"raftlab/internal/host/ownname"
@@ -44,7 +45,7 @@ func (p *Plan) Title() string {
 	}
 
 	if p.emulated {
-		text += "\n        the workload is emulated on registers: the store receives only get, put and compare-and-set"
+		text += "\n        " + verdict.Emulation
 	}
 	if p.build != "" {
 		text += "\nbuild   " + p.build

@@ -191,6 +191,7 @@ func (p *run) describe() {
 func (p *run) describeRules(r *verdict.Record) {
 	r.Workload = p.Workload
 	r.WorkloadName = p.Workload.Name
+	r.Emulated = !isApplication(p.System) && loadgen.Emulates(p.System, p.Workload)
 	r.Level = p.Workload.Level
 	r.Model = p.Workload.Promise
 	r.Functions = p.clients.Functions

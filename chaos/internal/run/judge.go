@@ -105,7 +105,7 @@ func (r *Recorded) draw(ctx context.Context, result *verdict.Result) {
 		if f.Done() {
 			windows = append(windows, linearizability.Window{
 				Name:   fmt.Sprintf("#%d %s", f.Number, flat.Name(f)),
-				Detail: fmt.Sprintf("%s: %s", strings.Join(f.Nodes, " "), f.Evidence.Says),
+				Detail: fmt.Sprintf("%s: %s", strings.Join(flat.Targets(f), " "), f.Evidence.Says),
 				From:   f.Began(),
 				To:     flat.End(f),
 			})

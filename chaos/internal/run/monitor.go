@@ -127,8 +127,6 @@ func (p *run) progress(m *monitoring.Monitor) Progress {
 func inWords(f fault.Record) string {
 	plan := f.Fault.Plan()
 	switch {
-	case f.Fault.Kind == fault.Add:
-		return "add " + humanize.Count(int(f.Fault.Value("count")), "new node")
 	case len(plan) == 0 || plan.HasStorm():
 		return flat.Name(f)
 	case !plan.HasSteps():

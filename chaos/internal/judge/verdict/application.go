@@ -69,6 +69,7 @@ func (j *judge) checkLoad(a *application.Record, service string) {
 	for _, name := range names {
 		j.add(name, func() Check {
 			c := j.checkRecovery(a, name, looked)
+			c.sawNothing = ok == 0
 			if c.Verdict == Pass && a.LockedOut {
 				return Check{Verdict: Nothing, Looked: notChecked(application.WhyLockedOut)}
 			}
@@ -101,6 +102,7 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 // checkWork judges the writes of the requests. After another failure, the lab compares only some of them, so the check cannot pass.
 func (j *judge) checkWork(a *application.Record, name string) Check {
 	c := j.checkRecovery(a, name, "the writes of "+humanize.Count(a.Compared, "request"))
+	c.sawNothing = a.Compared == 0
 	isSuspected := func(s application.Suspicion) bool { return s.Check == name }
 	ending := a.WithoutDamage()
 
@@ -286,7 +288,7 @@ func (j *judge) checkRule(i application.Invariant) Check {
 
 // checkInjected is the check "coverage" of an application, which need not serve anybody during a fault.
 func (j *judge) checkInjected() Check {
-	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%d of %s in the schedule", len(j.Faults), humanize.Count(len(j.Planned), "fault"))}
+	c := passing(len(j.Planned), fmt.Sprintf("%d of %s in the schedule", len(j.Faults), humanize.Count(len(j.Planned), "fault")))
 	missing := neverInjected(j.Planned, j.Faults)
 	if len(missing) > 0 && j.worst() == Fail {
 		c.Verdict, c.Looked = Nothing, notChecked("the lab injects no more faults after a failure")

@@ -84,7 +84,7 @@ func readAssertions(dir string) (found Assertions) {
 }
 
 func checkAssertions(found Assertions) Check {
-	c := Check{Verdict: Pass, Looked: humanize.Count(found.Messages, "assertion") + " in the nodes", Reason: found.Violated}
+	c := passing(found.Messages, humanize.Count(found.Messages, "assertion")+" in the nodes").with(Pass, found.Violated)
 	if found.Violated != "" {
 		c.Verdict = Fail
 	}

@@ -60,7 +60,7 @@ func (p *progress) unlessUnjudged(c Check) Check {
 }
 
 func (p *progress) checkStalls() Check {
-	c := Check{Verdict: Pass, Looked: p.lookedAt()}
+	c := passing(len(p.History.Operations), p.lookedAt())
 	stalls := p.stalls()
 	if len(stalls) == 0 {
 		return p.withDoubt(c)

@@ -88,7 +88,17 @@ func TestEachCountHasTheFaultsOfAChain(t *testing.T) {
 			t.Errorf("got %q, want 2 faults", text)
 		}
 	}
-	if !slices.Contains(r.Caveats(), "1 other fault had no visible effect") {
+	if !slices.Contains(r.Caveats(), "1 of 3 faults had no visible effect") {
 		t.Errorf("got %q", r.Caveats())
+	}
+}
+
+func TestTheRecoveryTimeIsMeasuredOnlyAfterAFaultOutsideOfAPlan(t *testing.T) {
+	scheduled, _ := healthy(t).inject("crash n1").judged()
+	planned, _ := healthy(t).inject("crash n1").inChain().judged()
+	calm, _ := healthy(t).judged()
+
+	if scheduled.FirstWrite == 0 || planned.FirstWrite != 0 || calm.FirstWrite != 0 {
+		t.Errorf("got %v after a line, %v after a plan, and %v without a fault", scheduled.FirstWrite, planned.FirstWrite, calm.FirstWrite)
 	}
 }

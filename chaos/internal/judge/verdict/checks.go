@@ -73,7 +73,7 @@ func checkConverged(c Converged) Check {
 		return Check{Verdict: Nothing, Looked: notChecked(c.Unreported)}
 	}
 
-	k := Check{Verdict: Pass, Looked: "applied index of " + humanize.Count(c.Nodes, "node")}
+	k := passing(c.Nodes, "applied index of "+humanize.Count(c.Nodes, "node"))
 	if c.Hashes {
 		k.Looked = "applied index and state hash of " + humanize.Count(c.Nodes, "node")
 	}
@@ -103,7 +103,7 @@ func (j *judge) sayUnreadable(_ sighting, c Check) Check {
 }
 
 func checkFinalReads(f FinalReads) Check {
-	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s ok on %s", humanize.Thousands(f.OK), humanize.Count(len(f.Nodes), "node"))}
+	c := passing(f.OK, fmt.Sprintf("%s ok on %s", humanize.Thousands(f.OK), humanize.Count(len(f.Nodes), "node")))
 	unread := sets.Except(f.Nodes, f.Complete)
 	switch {
 	case f.Enough && len(unread) > 0:
@@ -171,7 +171,7 @@ func checkInvariant(rule monitoring.Rule, seen monitoring.Observed, unreported s
 	}
 
 	replies := seen.Samples - seen.Failed
-	c := Check{Verdict: Pass, Looked: humanize.Count(replies, "status report")}
+	c := passing(replies, humanize.Count(replies, "status report"))
 	compared := replies
 	switch rule {
 	case monitoring.OneLeaderPerTerm:
@@ -248,7 +248,7 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 
 // checkPanics searches the logs of the nodes and services for reports of bugs, such as panics. The parameter `missing` says why logs are missing.
 func checkPanics(logs []NodeLog, missing string) Check {
-	c := Check{Verdict: Pass}
+	c := passing(len(logs), "")
 	bytes := 0
 	for _, log := range logs {
 		bytes += log.Bytes
@@ -270,7 +270,7 @@ func checkPanics(logs []NodeLog, missing string) Check {
 // checkServerErrors returns FAIL if a node replied with an internal error. The other checks treat the outcome of this operation
 // as unknown. The function `served` names the node that answered.
 func checkServerErrors(ops []linearizability.Operation, served func(linearizability.Operation) string) Check {
-	c := Check{Verdict: Pass, Looked: "replies to " + humanize.Count(len(ops), "operation")}
+	c := passing(len(ops), "replies to "+humanize.Count(len(ops), "operation"))
 	bugs := 0
 	for _, op := range ops {
 		if !op.Bug {
@@ -294,5 +294,5 @@ func checkRecords(history linearizability.History, written linearizability.Count
 	if doubt != "" {
 		return Check{Verdict: Unknown, Reason: doubt, Looked: compared}
 	}
-	return Check{Verdict: Pass, Looked: compared}
+	return passing(len(history.Operations), compared)
 }

@@ -34,7 +34,7 @@ func (j *judge) addCommands() {
 
 // checkMembers compares each view with that of its leader, and with the command that decides it.
 func (j *judge) checkMembers(writes load) Check {
-	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "reply") + " to the member command"}
+	check := passing(len(j.Commands.Views), humanize.Count(len(j.Commands.Views), "reply")+" to the member command")
 
 	for _, v := range j.Commands.Views {
 		if v.Against != "" && j.isCurrent(v, writes) {
@@ -167,7 +167,7 @@ func statementOf(v operator.View) string {
 
 // checkCommands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
 func (j *judge) checkCommands(writes load) Check {
-	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Commands), "command")}
+	check := passing(len(j.Commands.Commands), humanize.Count(len(j.Commands.Commands), "command"))
 
 	for _, tries := range lastTries(j.Commands.Commands) {
 		owed := slices.IndexFunc(tries, j.Commands.WorkedBefore) // a peer may have shown only meanwhile that it works

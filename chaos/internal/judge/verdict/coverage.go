@@ -56,7 +56,7 @@ func (j *judge) checkCoverage() Check {
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
 	v.examineFaults()
 
-	c := Check{Verdict: Pass, Looked: v.looked()}
+	c := passing(len(load), v.looked())
 	if v.faults == 0 && len(j.Faults) > 0 {
 		looked, absent := aroundFaults(j.Functions, j.Faults, load)
 		c.Looked += looked
@@ -386,7 +386,7 @@ func electionsIn(f fault.Record, elections []monitoring.Election) []monitoring.E
 
 // faultsProven requires evidence for every fault, because a fault without an effect tests nothing.
 func faultsProven(faults []fault.Record) Check {
-	c := Check{Verdict: Pass, Looked: probed(faults)}
+	c := passing(len(faults), probed(faults))
 	var missing []string
 	for _, f := range faults {
 		if f.Evidence.Outcome != fault.Verified && !f.MadeUpFor(faults) {

@@ -34,8 +34,8 @@ func (j *judge) addGuarantees() {
 
 	d := j.progress().duties()
 	owed := d.load.only(d.isOwed)
-	c := Check{Name: checklist.Guarantees, Verdict: Pass, Looked: fmt.Sprintf("%s at nodes that had been connected to a majority for %v",
-		humanize.Count(len(owed), "operation"), j.Guarantees.ServesWithin)}
+	c := passing(len(owed), fmt.Sprintf("%s at nodes that had been connected to a majority for %v",
+		humanize.Count(len(owed), "operation"), j.Guarantees.ServesWithin))
 
 	during := always
 	breaches := slices.Concat(d.failures(owed), d.refusedHandovers(owed), d.lateExpiries(), d.anomalies())
@@ -44,7 +44,7 @@ func (j *judge) addGuarantees() {
 		during = breaches[0].Interval
 	}
 	if during != always {
-		j.result.Moments = append(j.result.Moments, Moment{Check: c.Name, At: during.To, Explanation: linearizability.Explanation{Sentence: c.Reason}})
+		j.result.Moments = append(j.result.Moments, Moment{Check: checklist.Guarantees, At: during.To, Explanation: linearizability.Explanation{Sentence: c.Reason}})
 	}
 	j.addExcusable(checklist.Guarantees, during, func() Check { return c })
 }

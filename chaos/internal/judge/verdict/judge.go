@@ -95,6 +95,7 @@ func Judge(ctx context.Context, r Record) Result {
 		j.excuseChecks()
 		j.dropAfterHalt()
 		j.checkEarlyEnd()
+		markUncovered(s.Checks)
 		s.Verdict = j.worst()
 		if j.hasHungStatus() {
 			s.Obstacle = LostNode
@@ -210,7 +211,10 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 		f.Reason += weakerAdvice(j.result.Weaker)
 	}
 
-	c := Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason, CheckedBy: f.CheckedBy, ByPorcupine: f.ByPorcupine}
+	c := passing(len(ops), f.Examined).with(f.Verdict, f.Reason)
+	c.CheckedBy = f.CheckedBy
+	c.ByPorcupine = f.ByPorcupine
+	c.ByOwnSearch = f.ByOwnSearch
 	if f.Scarce {
 		c.Class = Testing
 	}

@@ -208,12 +208,9 @@ func (j *judge) addMajority() {
 	}
 
 	j.violation(checklist.Majority, func() Check {
-		c := Check{Verdict: Pass, Looked: humanize.Count(judged, "leader commit")}
-		switch {
-		case found != nil:
+		c := passing(judged, humanize.Count(judged, "leader commit"))
+		if found != nil {
 			return c.with(Fail, fmt.Sprintf("at %v: %s", humanize.Duration(found.At), found.Text))
-		case judged == 0:
-			return Check{Verdict: Nothing, Looked: notChecked("no leader with known voters reported a commit after the first fault")}
 		}
 		return c
 	})

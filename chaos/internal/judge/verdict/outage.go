@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 )
@@ -15,6 +16,11 @@ func (j *judge) measureOutages() {
 	s.Served.LongestGap, s.Served.GapFrom = j.outages.Longest()
 	if j.Application == nil {
 		s.WithoutWrite = s.Served.LongestGap
+	}
+
+	// A plan holds clients and messages back, so after its faults only the latency of a write would remain.
+	isOutsidePlan := func(f fault.Record) bool { return !f.IsPart() }
+	if j.Application == nil && slices.ContainsFunc(j.timeline().Injections, isOutsidePlan) {
 		s.FirstWrite = j.withoutWrite()
 	}
 }

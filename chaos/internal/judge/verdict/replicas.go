@@ -44,7 +44,8 @@ func (j *judge) addCopies() {
 
 // checkCopies has the class Recovery, because a replica that differs may only be far behind.
 func checkCopies(c Copies, nodes int) Check {
-	k := Check{Verdict: Pass, Class: Recovery, Looked: humanize.Count(c.Keys, "key") + " in the copies of " + humanize.Count(nodes, "node")}
+	k := passing(c.Keys, humanize.Count(c.Keys, "key")+" in the copies of "+humanize.Count(nodes, "node"))
+	k.Class = Recovery
 	switch {
 	case c.Differ != "":
 		k = k.with(Fail, fmt.Sprintf("the replicas still differed %v after the final reads: %s", c.Bound, c.Differ))

@@ -40,7 +40,7 @@ type Result struct {
 	Undrawn      int               // number of failing keys without a drawing
 
 	// FirstWrite is the longest time from a possible majority to the first write. Unlike an outage, it leaves out the time for which the lab
-	// or a slow container engine has kept the majority away.
+	// or a slow container engine has kept the majority away. It is zero unless the run had a fault outside of a plan.
 	FirstWrite time.Duration
 
 	Stalls     []liveness.Stall      // the first violation of the rule of progress with each symptom
@@ -86,6 +86,8 @@ type Summary struct {
 	Counts     linearizability.Counts `json:"operations"`
 	Calls      calls.Counts           `json:"calls,omitempty"`  // of the functions and commands of a cluster
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see control.Lenient
+	// Emulated is true if the system lacks the operations of the workload, so that the clients have composed them from registers.
+	Emulated bool `json:"emulated,omitempty"`
 	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
@@ -103,7 +104,7 @@ func (r Result) unshown() (sentences []string) {
 
 	timeline := r.Timeline()
 	if idle := len(timeline.Listed) - timeline.Verified(); idle > 0 {
-		sentences = append(sentences, humanize.Count(idle, "other fault")+" had no visible effect")
+		sentences = append(sentences, fmt.Sprintf("%d of %s had no visible effect", idle, humanize.Count(len(timeline.Listed), "fault")))
 	}
 	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
 	if len(unreached) > 0 {
@@ -167,9 +168,9 @@ func (r Result) Lines() []string {
 
 	c := r.Counts
 	lines := []string{
-		fmt.Sprintf("clients %s: %s ok, %s failed, %s unknown; median %v, p99 %v", humanize.Count(c.Operations, "operation"),
+		fmt.Sprintf("clients %s: %s ok, %s failed, %s unknown; median %s, p99 %s", humanize.Count(c.Operations, "operation"),
 			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown),
-			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
+			r.latency(r.Served.Median), r.latency(r.Served.P99)),
 		"leaders " + leaders,
 	}
 	if r.Served.LongestGap > 0 && len(r.Faults) > 0 {
@@ -189,6 +190,14 @@ func (r Result) Lines() []string {
 		lines = append(lines, "speed   "+r.Speed.String())
 	}
 	return lines
+}
+
+// latency returns a dash if no operation has succeeded.
+func (r Result) latency(d time.Duration) string {
+	if r.Counts.OK == 0 {
+		return "-"
+	}
+	return humanize.Duration(d).String()
 }
 
 // HistoryChecks returns the results of the workload's checkers, which precede the log order check. It is empty for an application, and
@@ -248,7 +257,7 @@ func (r Result) faultLines() []string {
 	for _, f := range r.Faults {
 		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, flat.Name(f))
 		if f.Evidence.Outcome != fault.Skipped {
-			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.Began()))
+			line += fmt.Sprintf(": %s%s for %v", strings.Join(flat.Targets(f), " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.Began()))
 		}
 		lines = append(lines, fmt.Sprintf("%s; %s: %s", line, f.Evidence.Outcome.Word(), f.Evidence.Says))
 
@@ -261,9 +270,15 @@ func (r Result) faultLines() []string {
 	return lines
 }
 
+// Emulation is what a reader must know about a run with Summary.Emulated.
+const Emulation = "the workload is emulated on registers: the store receives only get, put and compare-and-set"
+
 // Text returns the content of summary.md.
 func (r Result) Text() string {
 	lines := slices.Concat(r.faultLines(), r.Lines(), r.Remarks(), r.checkLines())
+	if r.Emulated {
+		lines = slices.Insert(lines, 0, Emulation)
+	}
 	for i, line := range lines {
 		lines[i] = humanize.Printable(line) // a line break in a name could end the block of code
 	}

@@ -39,10 +39,32 @@ type Check struct {
 	CheckedBy string `json:"checked_by,omitempty"`
 	// ByPorcupine is the number of keys for which porcupine reached a verdict.
 	ByPorcupine int `json:"by_porcupine,omitempty"`
+	// ByOwnSearch is the number of keys that only raftlab's search could decide. Porcupine has at most confirmed its order.
+	ByOwnSearch int `json:"by_own_search,omitempty"`
 	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.
 	Excused bool `json:"excused,omitempty"`
 	// Late says what has taken too long, if an overload of the machine is the excuse.
 	Late string `json:"late,omitempty"`
+
+	sawNothing bool // see passing
+}
+
+// passing returns a check that has found no violation so far. `examined` counts what could have shown one, such as replies or commands.
+// If there was none, the check cannot end as PASS.
+func passing(examined int, looked string) Check {
+	return Check{Verdict: Pass, Looked: looked, sawNothing: examined == 0}
+}
+
+// markUncovered gives each check that has passed without examining anything the verdict Nothing.
+func markUncovered(checks []Check) {
+	for i := range checks {
+		c := &checks[i]
+		if c.Verdict == Pass && c.sawNothing {
+			c.Verdict = Nothing
+			c.Looked = notChecked("it saw " + c.Looked)
+		}
+		c.sawNothing = false // a result that is read from its files is then equal
+	}
 }
 
 // with returns the check with another verdict.

@@ -100,3 +100,25 @@ func TestThePageOfAnOldRunCallsRaftdByItsName(t *testing.T) {
 		t.Error("the page must say raftd, and never raftkv")
 	}
 }
+
+func TestTheBarsOfAFaultBeginWhenItIsInForceAndAnAddMarksItsNewNode(t *testing.T) {
+	add, err := fault.ParseFault("add count=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var r Run
+	r.Nodes = []string{"n1", "n2", "n3", "n4"}
+	r.Faults = []fault.Record{{
+		Number: 1, Fault: add, Nodes: r.Nodes[:3], Joined: map[string]time.Duration{"n4": 7 * time.Second},
+		From: time.Second, InForce: 7 * time.Second, To: 9 * time.Second, Evidence: fault.Evidence{Outcome: fault.Verified},
+	}}
+
+	chart := string(r.Timeline())
+	bars := regexp.MustCompile(`data-a="([^"]*)" data-b="[^"]*" class="(fault|hit)"`).FindAllStringSubmatch(chart, -1)
+	if len(bars) != 2 || bars[0][1] != "7000" || bars[1][1] != bars[0][1] {
+		t.Errorf("want a bar and one underline from 7 s, got %q", bars)
+	}
+	if !strings.Contains(chart, "#1 add 1 new node → n4") {
+		t.Errorf("the label is wrong:\n%s", chart)
+	}
+}

@@ -41,8 +41,8 @@ func (t *timeline) lane(node string, y float64) {
 		}
 	}
 	for _, f := range t.run.injected() {
-		if f.Done() && slices.Contains(f.Nodes, node) {
-			t.span("rect", f.From, flat.End(f), "class", "hit", "y", y+barHeight+1, "height", 2.5)
+		if f.Done() && slices.Contains(flat.Targets(f), node) {
+			t.span("rect", f.Began(), flat.End(f), "class", "hit", "y", y+barHeight+1, "height", 2.5)
 		}
 	}
 	t.close("g")
@@ -145,7 +145,7 @@ func (r Run) lane(node string) []Stretch {
 
 // faultAt names the fault that explains why a node was silent. It prefers one that takes the node down.
 func (r Run) faultAt(node string, from, to time.Duration) string {
-	faults := sets.Filter(r.faultsDuring(from, to), func(f fault.Record) bool { return slices.Contains(f.Nodes, node) })
+	faults := sets.Filter(r.faultsDuring(from, to), func(f fault.Record) bool { return slices.Contains(flat.Targets(f), node) })
 	stopping := sets.Filter(faults, func(f fault.Record) bool { return slices.Contains(f.Effect.Down, node) })
 	if len(stopping) > 0 {
 		faults = stopping

@@ -249,6 +249,7 @@ func (r Run) functions() template.FuncMap {
 		"took":     func(op linearizability.Operation) string { return dash(op.Return > 0, Short(op.Return-op.Call)) },
 		"some":     Measured,
 		"name":     flat.Name,
+		"targets":  flat.Targets,
 		"healed":   flat.End,
 		"injected": func(f fault.Record) []fault.Record { return record.TimelineOf(f).Listed },
 		"outage":   Availability.outage,

@@ -201,7 +201,7 @@ func (t *timeline) faults() (tracks []track) {
 			t.open("g", "clip-path", "url(#plot)")
 			for _, f := range byKind[kind] {
 				t.faultBar(f, y+3, 12)
-				t.label(f.From, flat.End(f), y+13, "onlane", strings.Join(f.Nodes, " "), true)
+				t.label(f.Began(), flat.End(f), y+13, "onlane", strings.Join(flat.Targets(f), " "), true)
 			}
 			t.close("g")
 		}})
@@ -222,7 +222,7 @@ func (t *timeline) labelledFaults(faults []fault.Record) track {
 		if withEvidence {
 			width = max(width, widthOf(evidence(f)))
 		}
-		x := min(t.axis.x(f.From), chartWidth-chartRight-width-4)
+		x := min(t.axis.x(f.Began()), chartWidth-chartRight-width-4)
 		end := max(t.axis.x(flat.End(f)), x+width+14)
 		row := slices.IndexFunc(rows, func(taken float64) bool { return taken <= x })
 		if row < 0 {
@@ -246,19 +246,19 @@ func (t *timeline) labelledFaults(faults []fault.Record) track {
 
 func (t *timeline) faultBar(f fault.Record, y, height float64) {
 	title := fmt.Sprintf("#%d %s at %s\n%s to %s\n%s: %s",
-		f.Number, flat.Name(f), strings.Join(f.Nodes, " "), clock(f.From), clock(flat.End(f)), f.Evidence.Outcome.Word(), f.Evidence.Says)
+		f.Number, flat.Name(f), strings.Join(flat.Targets(f), " "), clock(f.Began()), clock(flat.End(f)), f.Evidence.Outcome.Word(), f.Evidence.Says)
 	class := "fault"
 	if f.Evidence.Outcome != fault.Verified {
 		class = "fault unproven"
 	}
-	t.titled("rect", title, append(t.place(f.From, flat.End(f)), "class", class, "y", y, "height", height)...)
+	t.titled("rect", title, append(t.place(f.Began(), flat.End(f)), "class", class, "y", y, "height", height)...)
 }
 
 func (t *timeline) fault(f fault.Record, y float64, withEvidence bool) {
 	t.faultBar(f, y+3, 3)
-	t.label(f.From, flat.End(f), y+faultRow, "strong", faultLabel(f), false)
+	t.label(f.Began(), flat.End(f), y+faultRow, "strong", faultLabel(f), false)
 	if withEvidence {
-		t.label(f.From, flat.End(f), y+faultRow+evidenceRow-1, "small", evidence(f), false)
+		t.label(f.Began(), flat.End(f), y+faultRow+evidenceRow-1, "small", evidence(f), false)
 	}
 }
 
@@ -269,7 +269,7 @@ func faultLabel(f fault.Record) string {
 
 	label := fmt.Sprintf("#%d %s", f.Number, flat.Name(f))
 	words := strings.Fields(flat.Name(f))
-	if nodes := strings.Join(f.Nodes, " "); nodes != "" && !strings.HasSuffix(flat.Name(f), nodes) && !slices.Contains(words, "all") {
+	if nodes := strings.Join(flat.Targets(f), " "); nodes != "" && !strings.HasSuffix(flat.Name(f), nodes) && !slices.Contains(words, "all") {
 		label += " → " + nodes
 	}
 	return label

@@ -2,6 +2,8 @@
 package flat
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,10 +23,21 @@ func Name(f fault.Record) string {
 	}
 
 	name := command(f.Place.Word)
-	if name == "" {
-		return humanize.Fault(f.Name())
+	switch {
+	case name != "":
+		return name + " " + strings.Join(f.Nodes, " ")
+	case f.Fault.Kind == fault.Add:
+		return "add " + humanize.Count(int(f.Fault.Value("count")), "new node")
 	}
-	return name + " " + strings.Join(f.Nodes, " ")
+	return humanize.Fault(f.Name())
+}
+
+// Targets returns the nodes that a fault is about. The fault add probes all old nodes, but is about the new ones.
+func Targets(f fault.Record) []string {
+	if f.Fault.Kind == fault.Add && !f.IsPart() {
+		return slices.Sorted(maps.Keys(f.Joined))
+	}
+	return f.Nodes
 }
 
 // command returns what a word of a plan asks for, or nothing if it does not change the members.

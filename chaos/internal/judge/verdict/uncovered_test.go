@@ -1,0 +1,43 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/internal/harness/control"
+)
+
+func TestGuaranteesAreNotCoveredUnlessAnOperationWasOwed(t *testing.T) {
+	for servesWithin, want := range map[time.Duration]Verdict{time.Second: Pass, time.Hour: Nothing} {
+		run := healthy(t)
+		run.Guarantees = &control.Guarantees{ServesWithin: servesWithin, HandoverError: "transferring"}
+
+		r, _ := run.judged()
+		if c := verdictOf(r, checklist.Guarantees); c.Verdict != want {
+			t.Errorf("operations are owed after %v: want %s, got %+v", servesWithin, want, c)
+		}
+	}
+}
+
+func TestNoCheckPassesARunThatHasRecordedNothing(t *testing.T) {
+	r := Judge(t.Context(), Record{Guarantees: &control.Guarantees{}, Final: &FinalReads{}, Converged: &Converged{}, Copies: &Copies{}})
+	for _, c := range r.Checks {
+		if c.Verdict == Pass {
+			t.Errorf("got %+v", c)
+		}
+	}
+	if text := r.Text(); !strings.Contains(text, "median -, p99 -") {
+		t.Errorf("the latency was not measured, but the summary is:\n%s", text)
+	}
+}
+
+func TestTheSummarySaysWhetherTheWorkloadIsEmulated(t *testing.T) {
+	for _, emulated := range []bool{false, true} {
+		text := Result{Emulated: emulated}.Text()
+		if strings.Contains(text, Emulation) != emulated {
+			t.Errorf("emulated is %v, and the summary:\n%s", emulated, text)
+		}
+	}
+}
