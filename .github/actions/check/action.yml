@@ -37,6 +37,9 @@ runs:
           [ ! -d "$folder" ] || sudo chown -R "$(id -u):$(id -g)" "$folder"
         done
         [ ! -e bin/ci/results ] || sed 's/^/    /' bin/ci/results >> "$GITHUB_STEP_SUMMARY"
+        for table in runs/table.md bin/ci/chaos-runs/table.md; do
+          [ ! -e "$table" ] || { echo; cat "$table"; } >> "$GITHUB_STEP_SUMMARY"
+        done
     - if: ${{ !cancelled() && steps.cache.outputs.cache-hit != 'true' }} # actions/cache itself saves only after a green job
       uses: actions/cache/save@v6
       with:
