@@ -26,14 +26,9 @@ func stdSource(t *testing.T) string {
 
 func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
 	latestPatch := strconv.Quote(strings.TrimPrefix(supported, "go"))
-	for file, release := range map[string]string{
-		".github/actions/check/action.yml":   latestPatch,
-		".github/workflows/environments.yml": latestPatch,
-		"harness/examples/ci.yml":            tested,
-		"harness/docs/guides/ci.md":          tested,
-	} {
+	for _, file := range []string{".github/actions/check/action.yml", ".github/workflows/environments.yml"} {
 		text, err := os.ReadFile("../../../" + file)
-		want := "go-version: " + release
+		want := "go-version: " + latestPatch
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %q (error: %v)", file, want, err)
 		}
