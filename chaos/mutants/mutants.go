@@ -265,9 +265,12 @@ func interruptOnCancel(c *exec.Cmd) {
 // ModuleRoot returns the root of the raftlab source that contains dir.
 func ModuleRoot(dir string) (string, error) {
 	clone, found := ownsource.CloneAround(dir)
-	if !found {
-		absolute, _ := filepath.Abs(dir)
-		return "", fmt.Errorf("%s is outside the raftlab source tree; run this command in a clone", absolute)
+	if found {
+		return clone.Dir, nil
 	}
-	return clone.Dir, nil
+
+	if dir == "." {
+		dir = "the current directory"
+	}
+	return "", fmt.Errorf("%s is outside the raftlab source tree; run this command in a clone", dir)
 }

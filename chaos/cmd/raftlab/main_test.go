@@ -203,7 +203,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --backend process --binary /etc/passwd", nil, verdict.ExitUsage, "is not an executable"},
 		{"run --backend process --out /proc/runs", nil, verdict.ExitEnvironment, "run directory"},
 		{"run --backend process --binary /usr/bin/false", nil, verdict.ExitEnvironment, "n1 ended with code 1"},
-		{"run --mutant local-read --backend process", nil, verdict.ExitEnvironment, "is outside the raftlab source tree"},
+		{"run --mutant local-read --backend process", nil, verdict.ExitEnvironment, "the current directory is outside the raftlab source tree"},
 		{"run --leader-within soon", nil, verdict.ExitUsage, `--leader-within "soon" is not a duration such as 10s`},
 		{"run --served-within -1s", nil, verdict.ExitUsage, "--served-within -1s must be from 1ms to 1h0m0s"},
 		{"run --converge-within 0s", nil, verdict.ExitUsage, "--converge-within 0s must be from 1ms"},

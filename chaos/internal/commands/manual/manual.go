@@ -245,8 +245,12 @@ func (b *Project) Heal(ctx context.Context) error {
 	}
 
 	// The removal of a member needs a quorum, so it comes last.
+	added := b.cluster.OwnNodes()
 	if err := b.cluster.Dismiss(ctx); err != nil {
 		return err
+	}
+	if len(added) > 0 {
+		effects = append(effects, b.departure(added))
 	}
 
 	for _, line := range effects {

@@ -71,11 +71,16 @@ func (b *Project) Remove(ctx context.Context, names ...string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(b.stdout, "remove: %s left the cluster; its nodes are %s\n", strings.Join(names, " "), strings.Join(control.Names(b.cluster), " "))
+	fmt.Fprintln(b.stdout, "remove:", b.departure(names))
 
 	open, err := fault.Unfinished(b.journal)
 	remains := func(e fault.JournalEntry) bool {
 		return e.Fault.Kind != fault.Add || !slices.Contains(names, e.Nodes[0])
 	}
 	return errors.Join(err, fault.CloseIntents(b.journal, slices.DeleteFunc(open, remains)))
+}
+
+// departure says that these members have left.
+func (b *Project) departure(names []string) string {
+	return fmt.Sprintf("%s left the cluster; its nodes are %s", strings.Join(names, " "), strings.Join(control.Names(b.cluster), " "))
 }
