@@ -78,11 +78,21 @@ func (p *run) lastStatuses() string {
 	return byNode(texts)
 }
 
-// byNode joins a text for each node into one line.
+// byNode joins a text for each node into one line. Nodes with the same text share it.
 func byNode(texts map[string]string) string {
-	var parts []string
+	var distinct []string
+	nodes := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(texts)) {
-		parts = append(parts, node+": "+humanize.ShortenWords(texts[node], 200))
+		text := humanize.ShortenWords(texts[node], 200)
+		if nodes[text] == nil {
+			distinct = append(distinct, text)
+		}
+		nodes[text] = append(nodes[text], node)
+	}
+
+	var parts []string
+	for _, text := range distinct {
+		parts = append(parts, strings.Join(nodes[text], ", ")+": "+text)
 	}
 	return strings.Join(parts, "; ")
 }
