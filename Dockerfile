@@ -2,6 +2,7 @@
 #   docker build -t raftlab/node:dev .
 #   docker build -t raftlab/node:lab --build-arg TAGS=lab .       the node with hooks for raftlab
 # More arguments: GOPROXY, a mirror of the Go modules; GO_IMAGE, the image of the build stage.
+# raftlab and `make image` skip the stage that runs `go build`: they compile raftd and raftlab-agent with the local Go.
 ARG GO_IMAGE=golang:1.27
 FROM ${GO_IMAGE} AS build
 ARG TAGS=

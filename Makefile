@@ -70,7 +70,7 @@ writable-prefix:
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
 	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes a few minutes."
 	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)"
-	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > "$(CARRIED)/Dockerfile"
+	@cp Dockerfile "$(CARRIED)/Dockerfile"
 	@set -e; processors="$(PROCESSORS)"; for arch in $$processors; do \
 	  echo "compiling for linux/$$arch"; \
 	  mkdir "$(CARRIED)/$$arch"; \
@@ -93,22 +93,21 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..."; VERSION overrides the release number
 	@internal/host/carried/package $(PLATFORMS)
 
-# The local Go compiles the programs for the platform of the Docker engine. Docker then builds only the last stage of the
-# Dockerfile, which copies the programs into an empty image. This takes seconds, and Docker pulls no base image.
+# The local Go compiles the programs for the platform of the Docker engine. Docker then builds the Dockerfile without the stage
+# that would compile them. This takes seconds, and Docker pulls no Go image.
 image: ## build the images raftlab/node:dev and raftlab/node:lab with the local Go
-	@mkdir -p bin/image/out/data
-	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > bin/image/Dockerfile
+	@echo "Compiling raftd and building its images. With empty caches, this takes a few minutes."
 	@set -e; arch=$$($(ENGINE) arch); \
 	export GOOS=linux GOARCH=$$arch; \
-	$(GOBUILD) -o bin/image/out/raftlab-agent ./chaos/agent; \
+	$(GOBUILD) -o bin/image/raftlab-agent ./chaos/agent; \
 	for tag in $(IMAGE_TAGS); do \
-	  $(GOBUILD) -tags $$tag -o bin/image/out/raftd ./node/cmd/raftd; \
-	  $(ENGINE) build $(IMAGE):$$tag bin/image; \
+	  $(GOBUILD) -tags $$tag -o bin/image/raftd ./node/cmd/raftd; \
+	  $(ENGINE) node $(IMAGE):$$tag bin/image; \
 	done
 
 image-mutant: image build ## build the image raftlab/node:MUTANT, whose raftd has a planted bug: MUTANT=local-read
-	@GOOS=linux GOARCH=$$($(ENGINE) arch) bin/raftlab bugs $(MUTANT) --build bin/image/out/raftd
-	@$(ENGINE) build $(IMAGE):$(MUTANT) bin/image
+	@GOOS=linux GOARCH=$$($(ENGINE) arch) bin/raftlab bugs $(MUTANT) --build bin/image/raftd
+	@$(ENGINE) node $(IMAGE):$(MUTANT) bin/image
 
 lint: ## check the format, and run go vet and staticcheck
 	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \

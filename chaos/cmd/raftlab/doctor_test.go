@@ -13,7 +13,7 @@ import (
 	"raftlab/internal/testenv"
 )
 
-// This program only claims to carry an image, so the build fails at its Dockerfile. .ci/install tests a build that succeeds.
+// This program only claims to carry an image, so the build fails at its binaries. .ci/install tests a build that succeeds.
 func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testing.T) {
 	testenv.Require(t, docker.Available(t.Context()))
 	version := carried.Version
@@ -26,7 +26,7 @@ func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testin
 		findings[f.Check] = f
 	}
 	got := findings["image"]
-	if !got.Fatal || !strings.Contains(got.Found, "Dockerfile") || strings.Contains(got.Found+got.Mend, "make image") {
+	if !got.Fatal || !strings.Contains(got.Found, "no embedded raftd-lab") || strings.Contains(got.Found+got.Mend, "make image") {
 		t.Errorf("got %+v, want the error of the build", got)
 	}
 }

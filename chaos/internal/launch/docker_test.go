@@ -131,9 +131,10 @@ func TestEachRunOfAHuntRenewsTheSharedImage(t *testing.T) {
 	var tagged atomic.Int32
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Api-Version", "1.41")
-		if strings.HasSuffix(r.URL.Path, "/images/mine:1/tag") {
+		if strings.HasSuffix(r.URL.Path, "/images/raftlab/raftd:1/tag") {
 			tagged.Add(1)
 		}
+		fmt.Fprint(w, "{}")
 	}))
 	defer engine.Close()
 	t.Setenv("DOCKER_HOST", "tcp://"+engine.Listener.Addr().String())
@@ -146,7 +147,7 @@ func TestEachRunOfAHuntRenewsTheSharedImage(t *testing.T) {
 
 	for run := range int32(2) {
 		s := &setup{temp: temp}
-		_, err := s.imageOnce(t.Context(), "image", func() (string, error) { return "mine:1", nil })
+		_, err := s.imageOnce(t.Context(), "image", func() (string, error) { return "raftlab/raftd:1", nil })
 		if err != nil || tagged.Load() != run+1 {
 			t.Errorf("after run %d, the image was tagged %d times (error: %v)", run+1, tagged.Load(), err)
 		}

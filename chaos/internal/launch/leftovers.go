@@ -84,7 +84,7 @@ func (p *Plan) removeLeftovers(ctx context.Context, stdout io.Writer) error {
 	return err
 }
 
-// imageInUse is the time after its build in which a run may be about to create the containers of an image.
+// imageInUse is the time after its last use in which a run may be about to create the containers of an image.
 const imageInUse = time.Hour
 
 // CleanCaches removes what runs keep for later runs: the user's cache, and the images that the lab has built.

@@ -148,6 +148,10 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	// A dev container may be a service of the project, and no fault must hit the lab.
 	containers = slices.DeleteFunc(containers, func(found container.Summary) bool { return found.ID == c.self.container })
 
+	for _, found := range containers {
+		_ = c.engine.renewImage(ctx, found.Image) // at worst, a later run builds it again
+	}
+
 	count := map[string]int{} // number of containers of each service
 	for _, found := range containers {
 		if isReplica(found.Labels) {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
@@ -39,6 +38,8 @@ type Image struct {
 	Env        []string
 	User       string   // user of the program; empty for root
 	Volumes    []string // directories for which each container gets a volume
+
+	stopSignal string
 }
 
 // FindImage returns the settings of an image. The error is ImageMissing if the engine does not have the image.
@@ -58,6 +59,7 @@ func (e *engine) findImage(ctx context.Context, name string) (Image, error) {
 	if inspected.Config != nil {
 		found.EntryPoint, found.Cmd, found.User = inspected.Config.Entrypoint, inspected.Config.Cmd, inspected.Config.User
 		found.Env = inspected.Config.Env
+		found.stopSignal = inspected.Config.StopSignal
 		found.Volumes = slices.Sorted(maps.Keys(inspected.Config.Volumes))
 	}
 	return found, nil
@@ -120,15 +122,12 @@ func BuildImage(ctx context.Context, tag, entryPoint string, programs map[string
 
 // BuildFrom builds an image from a Dockerfile, and from the files that it names. A name that ends with a slash is a directory.
 func BuildFrom(ctx context.Context, tag, recipe string, files map[string][]byte) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.build(ctx, tag, recipe, executables(files)...) })
-	return err
-}
-
-func executables(contents map[string][]byte) (files []file) {
-	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		files = append(files, file{name, 0o755, contents[name]})
+	var all []file
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		all = append(all, file{name, 0o755, files[name]})
 	}
-	return files
+	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.build(ctx, tag, recipe, all...) })
+	return err
 }
 
 type file struct {
@@ -160,32 +159,6 @@ func RemoveImage(ctx context.Context, tag string) error {
 		return fmt.Errorf("docker: remove image %s: %w", tag, err)
 	}
 	return nil
-}
-
-// RemoveOldImages removes those names in a repository that no build has given for a time, and returns them. The image of a container stays.
-func RemoveOldImages(ctx context.Context, repository string, age time.Duration) ([]string, error) {
-	return withEngine(ctx, func(e *engine) ([]string, error) { return e.removeOldImages(ctx, repository, age) })
-}
-
-func (e *engine) removeOldImages(ctx context.Context, repository string, age time.Duration) (removed []string, err error) {
-	list, err := e.api.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("reference", repository)})
-	if err != nil {
-		return nil, fmt.Errorf("docker: list images: %w", late(err))
-	}
-
-	for _, image := range list.Items {
-		for _, name := range image.RepoTags {
-			if !strings.HasPrefix(name, repository+":") { // the user may have the same image under another name
-				continue
-			}
-			inspected, err := e.api.ImageInspect(ctx, name)
-			isOld := err == nil && time.Since(inspected.Metadata.LastTagTime) > age
-			if isOld && e.removeImage(ctx, name) == nil {
-				removed = append(removed, "image "+name)
-			}
-		}
-	}
-	return removed, nil
 }
 
 func (e *engine) removeImage(ctx context.Context, name string) error {

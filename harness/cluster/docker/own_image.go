@@ -5,8 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"io/fs"
 	"sync"
 	"time"
 
@@ -42,10 +41,6 @@ func (e *engine) raftdImage(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 
-	recipe, err := from.Recipe()
-	if err != nil {
-		return "", err
-	}
 	raftd, err := e.binary(ctx, from, carried.Node)
 	if err != nil {
 		return "", err
@@ -55,8 +50,21 @@ func (e *engine) raftdImage(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 
-	files := map[string][]byte{"out/raftd": raftd, "out/raftlab-agent": agent, "out/data/": nil}
-	return e.buildByContent(ctx, containers.RaftdRepository, recipe, files)
+	node, err := newNodeRecipe(from.Files(), raftd, agent)
+	if err != nil {
+		return "", fmt.Errorf("docker: build the image of raftd: %w", err)
+	}
+	return e.buildByContent(ctx, containers.RaftdRepository, node)
+}
+
+// BuildNodeImage builds the Dockerfile in `source` as RaftdImage does, but with these binaries and this tag.
+func BuildNodeImage(ctx context.Context, tag string, source fs.FS, raftd, agent []byte) error {
+	node, err := newNodeRecipe(source, raftd, agent)
+	if err != nil {
+		return fmt.Errorf("docker: build %s: %w", tag, err)
+	}
+	_, err = withEngine(ctx, func(e *engine) (any, error) { return nil, node.build(ctx, e, tag) })
+	return err
 }
 
 // AgentImage returns an image with the agent of this raftlab.
@@ -68,7 +76,8 @@ func AgentImage(ctx context.Context) (string, error) {
 func (e *engine) agentImage(ctx context.Context) (string, error) {
 	agent, failed := e.ownAgent(ctx)
 	if failed == nil {
-		return e.buildByContent(ctx, containers.AgentRepository, "FROM scratch\nCOPY agent "+defaultAgentPath+"\n", map[string][]byte{"agent": agent})
+		files := map[string]file{"agent": {"agent", 0o755, agent}}
+		return e.buildByContent(ctx, containers.AgentRepository, recipe{"FROM scratch\nCOPY agent " + defaultAgentPath + "\n", files})
 	}
 
 	_, err := e.findImage(ctx, labImage)
@@ -102,11 +111,11 @@ var building sync.Mutex
 const unusedMax = 24 * time.Hour
 
 // buildByContent builds an image unless the repository has it, and returns its name.
-func (e *engine) buildByContent(ctx context.Context, repository, recipe string, files map[string][]byte) (string, error) {
+func (e *engine) buildByContent(ctx context.Context, repository string, r recipe) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%q", recipe)
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		fmt.Fprintf(sum, "%q %x", name, sha256.Sum256(files[name]))
+	fmt.Fprintf(sum, "%q", r.text)
+	for _, f := range r.sortedFiles() {
+		fmt.Fprintf(sum, "%q %o %x", f.name, f.mode, sha256.Sum256(f.data))
 	}
 	image := fmt.Sprintf("%s:%.6x", repository, sum.Sum(nil))
 
@@ -119,17 +128,8 @@ func (e *engine) buildByContent(ctx context.Context, repository, recipe string, 
 	}
 
 	_, _ = e.removeOldImages(ctx, repository, unusedMax) // what stays only takes space
-	return image, e.build(ctx, image, recipe, executables(files)...)
-}
-
-// RenewImage marks an image as used now, so that no other raftlab removes it as unused.
-func RenewImage(ctx context.Context, image string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.renewImage(ctx, image) })
-	return err
-}
-
-// renewImage tags an image again. Its LastTagTime thus tells its last use.
-func (e *engine) renewImage(ctx context.Context, image string) error {
-	_, err := e.api.ImageTag(ctx, client.ImageTagOptions{Source: image, Target: image})
-	return err
+	if err := r.build(ctx, e, image); err != nil {
+		return "", err
+	}
+	return image, e.renewImage(ctx, image) // the cache of the builder may have given it an old date
 }

@@ -52,10 +52,10 @@ func read(name, arch string) ([]byte, error) {
 	}
 }
 
-// Recipe returns the Dockerfile for an image of a node, which copies the programs from the directory `out`.
-func Recipe() (string, error) {
-	text, err := fs.ReadFile(files, "linux/Dockerfile")
-	return string(text), err
+// Files returns the directory that has raftd's Dockerfile.
+func Files() fs.FS {
+	linux, _ := fs.Sub(files, "linux") // fails only for an invalid name
+	return linux
 }
 
 // Version identifies the programs. It is empty if raftlab carries none.

@@ -6,9 +6,8 @@ package origin
 
 import (
 	"context"
+	"io/fs"
 	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 
 	"raftlab/internal/host/carried"
@@ -80,18 +79,10 @@ func (o Origin) Binary(ctx context.Context, name, goos, goarch string) ([]byte, 
 	return binary, nil
 }
 
-// Recipe returns the last stage of the Dockerfile, changed to copy the binaries from the directory `out`. It pulls no base image.
-func (o Origin) Recipe() (string, error) {
+// Files returns the build context, with raftd's Dockerfile.
+func (o Origin) Files() fs.FS {
 	if o.Embedded {
-		return carried.Recipe()
+		return carried.Files()
 	}
-
-	dockerfile, err := os.ReadFile(filepath.Join(o.Source.Dir, "Dockerfile"))
-	if err != nil {
-		return "", err
-	}
-
-	const first = "FROM scratch\n"
-	_, stage, _ := strings.Cut(string(dockerfile), first)
-	return first + strings.NewReplacer(" --from=build", "", " /out/", " out/").Replace(stage), nil
+	return os.DirFS(o.Source.Dir)
 }
