@@ -46,7 +46,8 @@ func goInUsersModule(t *testing.T, dir string, args ...string) {
 	must(t, os.WriteFile(filepath.Join(dir, "go.sum"), append(own, sums...), 0o644))
 
 	flags := "GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod"
-	output(t, dir, "env", append([]string{flags, "RAFTLAB_SEED=7", "go"}, args...)...)
+	const noRyuk = "TESTCONTAINERS_RYUK_DISABLED=true" // the upgrade step of 0.4.0 for a machine without a registry
+	output(t, dir, "env", append([]string{flags, noRyuk, "RAFTLAB_SEED=7", "go"}, args...)...)
 }
 
 // Tests of each release keep the Go code of its pages equal to these files, and to the modules of the next test.

@@ -8,6 +8,15 @@ import (
 	"testing"
 )
 
+// Our tests must work without a registry, so they and the tests that they start do without Ryuk. `raftlab clean` removes what a killed test
+// has left.
+func init() {
+	const ryukSwitch = "TESTCONTAINERS_RYUK_DISABLED"
+	if os.Getenv(ryukSwitch) == "" {
+		os.Setenv(ryukSwitch, "true")
+	}
+}
+
 // Long marks a test that takes half a CPU second or more, compiles a program, or needs containers or a browser.
 // `make test` skips it with -short, and `make test-all` runs it.
 func Long(t testing.TB) {

@@ -35,7 +35,7 @@ func main() {
 	// If memory runs out, or after a panic, Go exits with the code 2, which means UNKNOWN here. With this setting it ends with SIGABRT.
 	debug.SetTraceback("crash")
 	disk.RunCommand()
-	containers.ExportHost()
+	containers.OwnProcess()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
@@ -27,6 +28,7 @@ type agent struct {
 
 	mu       sync.Mutex
 	commands links.Commands
+	removed  atomic.Bool
 }
 
 // The method `agent` returns the agent in a running container. The connection to the agent ends with that to the engine, or with Remove.
@@ -48,23 +50,83 @@ func (c *Containers) Namespace(ctx context.Context, node string) (string, error)
 	return probe.Started.String(), nil
 }
 
-// Attach starts an agent in the network namespace of a node.
+// linkAgent is the agent in the network namespace of a node.
+type linkAgent struct {
+	mu        sync.Mutex // held while the agent starts
+	agent     *agent     // nil before the first one
+	namespace string
+}
+
+// StartAgents implements control.AgentStarter.
+func (c *Containers) StartAgents(ctx context.Context) {
+	var starting sync.WaitGroup
+	for _, node := range c.Nodes() {
+		starting.Go(func() { _, _ = c.Attach(ctx, node.Name) })
+	}
+	starting.Wait()
+}
+
+// Attach returns the agent in the network namespace of a node, and starts it if necessary.
 func (c *Containers) Attach(ctx context.Context, node string) (links.Agent, error) {
 	m, err := c.node(node)
 	if err != nil {
 		return nil, err
 	}
-	labels := c.labels("agent", node)
-	if labels[labelNamespace], err = c.Namespace(ctx, node); err != nil {
+	current := &m.linkAgent
+	current.mu.Lock()
+	defer current.mu.Unlock()
+
+	namespace, err := c.Namespace(ctx, node)
+	if err != nil {
 		return nil, err
 	}
-	id, err := c.startAgent(ctx, c.objectName(node+"-agent"), labels, []string{"wait"}, &container.HostConfig{
-		NetworkMode: container.NetworkMode("container:" + m.id()),
-		CapDrop:     []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
+	if namespace == "" {
+		return nil, fmt.Errorf("docker: start the agent of %s: the node is not running", node)
+	}
+
+	if current.agent != nil {
+		if current.namespace == namespace && !current.agent.removed.Load() {
+			return current.agent, nil
+		}
+		if err := current.agent.Remove(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	started, err := c.startLinkAgent(ctx, m, namespace)
 	if err != nil {
 		return nil, fmt.Errorf("docker: start the agent of %s: %w", node, err)
 	}
-	return c.engine.agent(id, c.agentPath), nil
+	current.agent = started
+	current.namespace = namespace
+	return started, nil
+}
+
+// startLinkAgent returns when the agent has answered, so that its first command for a fault takes only milliseconds.
+func (c *Containers) startLinkAgent(ctx context.Context, m *node, namespace string) (*agent, error) {
+	if c.noAgent != nil {
+		return nil, c.noAgent
+	}
+
+	labels := c.labels("agent", m.name)
+	labels[labelNamespace] = namespace
+	options := client.ContainerCreateOptions{Name: c.objectName(m.name + "-agent"), HostConfig: &container.HostConfig{
+		NetworkMode: container.NetworkMode("container:" + m.id()),
+		CapDrop:     []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true}}
+	id, err := c.startUnchecked(ctx, options, labels, []string{"wait"})
+	if err != nil {
+		return nil, err
+	}
+
+	started := c.engine.agent(id, c.agentPath)
+	version, err := started.Run(ctx, "version")
+	if err == nil {
+		err = c.agentCheck.compare(c.agentImage, string(version))
+	}
+	if err != nil {
+		return nil, errors.Join(err, started.Remove(ctx))
+	}
+	return started, nil
 }
 
 func (c *Containers) startAgent(
@@ -115,7 +177,10 @@ func (e *engine) removeAgent(ctx context.Context, container string) error {
 }
 
 func (a *agent) Remove(ctx context.Context) error {
-	a.disconnect()
+	a.mu.Lock() // the daemon refuses a removal while another one is in progress
+	defer a.mu.Unlock()
+	a.removed.Store(true)
+	a.commands.Close()
 	return a.engine.removeAgent(ctx, a.container)
 }
 

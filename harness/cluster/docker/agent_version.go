@@ -19,7 +19,7 @@ type agentCheck struct {
 	passed bool
 }
 
-// checkAgent precedes each use of the agent. An image stays on its engine when the source changes, and its agent could misread a command.
+// checkAgent precedes each container that runs a command of the agent. An image stays on its engine when the source changes, and its agent could misread a command.
 func (c *Containers) checkAgent(ctx context.Context) error {
 	c.agentCheck.mu.Lock()
 	defer c.agentCheck.mu.Unlock()
@@ -31,14 +31,20 @@ func (c *Containers) checkAgent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if said != c.agentCheck.wanted {
-		first, _, _ := strings.Cut(said, "\n")
-		return fmt.Errorf("the agent in the image %s doesn't match this raftlab: `agent version` says %q, not %q; run `make image`",
-			c.agentImage, first, c.agentCheck.wanted)
-	}
 
-	c.agentCheck.passed = true
-	return nil
+	err = c.agentCheck.compare(c.agentImage, said)
+	c.agentCheck.passed = err == nil
+	return err
+}
+
+// compare takes the output of `agent version`.
+func (a *agentCheck) compare(image, said string) error {
+	if strings.TrimSpace(said) == a.wanted {
+		return nil
+	}
+	first, _, _ := strings.Cut(said, "\n")
+	return fmt.Errorf("the agent in the image %s doesn't match this raftlab: `agent version` says %q, not %q; run `make image`",
+		image, first, a.wanted)
 }
 
 // agentVersion returns all that `agent version` prints.

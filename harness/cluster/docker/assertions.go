@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"raftlab/internal/harness/control"
@@ -83,12 +84,17 @@ func (e *engine) assertions(ctx context.Context, id string) ([]byte, error) {
 	return lines, err
 }
 
-// assertionsFile returns the file that control.AssertionsVariable names in the environment of a container, if there is one.
+// assertionsFile returns the file that control.AssertionsVariable names in the environment of a container. It is empty without the
+// variable, and before the first start.
 func (e *engine) assertionsFile(ctx context.Context, id string) (path string, err error) {
 	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
 		return "", err
 	}
+	if inspected.Container.State.Status == container.StateCreated { // to look for the file, the daemon would have to mount the container
+		return "", nil
+	}
+
 	for _, variable := range inspected.Container.Config.Env {
 		if value, found := strings.CutPrefix(variable, control.AssertionsVariable+"="); found {
 			path = value

@@ -2,8 +2,8 @@
 // gets this backend by default. Set a [Backend] yourself for its [Options], or to pass options of testcontainers with [Backend.With].
 // All other names serve the command raftlab.
 //
-// A missing image is pulled. The name raftlab/node:lab stands for the current source of raftd: see [RaftdImage]. The package changes
-// no setting of the process: the nodes need no Ryuk, and your own containers keep it.
+// A missing image is pulled. The name raftlab/node:lab stands for the current source of raftd: see [RaftdImage]. The nodes follow your
+// testcontainers settings, like any other container. Where Ryuk can't be pulled, set TESTCONTAINERS_RYUK_DISABLED=true.
 //
 // Every container, network, volume and image that this package creates for a run has the label raftlab.run, so that Sweep finds the objects
 // of a killed lab. To cut the links of a node, an agent (chaos/agent) runs in the network namespace of this node.
@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
+	"github.com/testcontainers/testcontainers-go"
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness"
@@ -100,6 +100,8 @@ type Cluster struct {
 	options        Options
 	images         sync.Map // see obtainImage
 	subnet         netip.Prefix
+	network        *testcontainers.DockerNetwork
+	created        sync.Map // each *testcontainers.DockerContainer by its id, including those that were replaced
 }
 
 var (
@@ -123,17 +125,23 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if err := o.defaults(); err != nil {
 		return nil, err
 	}
-	e, err := connect(ctx)
+	if v, ok := harness.Capability[harness.Validator](system); ok {
+		if err := v.Validate(); err != nil {
+			return nil, err
+		}
+	}
+
+	e, err := connectForNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{system: system, options: o}
 	c.init(e, o.RunID, o.AgentImage, o.AgentPath)
-	if err = c.create(ctx); err == nil {
-		err = cluster.StartAll(ctx, c, system, o.Grace)
-	}
+	c.sessionLabels = testcontainers.GenericLabels()
+
+	err = c.create(ctx)
 	if err == nil {
-		err = c.awaitStrategies(ctx)
+		err = c.startNodes(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, control.CollectLogs(ctx, o.Run, c), c.Close(ctx))
@@ -143,10 +151,6 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 
 // findImages pulls the images that are missing, and chooses that of the agent.
 func (c *Cluster) findImages(ctx context.Context) error {
-	if c.engine.overSSH() {
-		return errSSH
-	}
-
 	// The address of the node is not known yet.
 	first := harness.Node{Name: "n1", Listen: fmt.Sprintf("0.0.0.0:%d", c.options.Port), Data: c.options.Data}
 	wanted, err := c.options.customized(c.system.Spec(first, []harness.Node{first}))
@@ -197,7 +201,7 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 	if err := c.checkDistant(ctx); err != nil {
 		return err
 	}
-	if c.subnet, err = c.createOwnNetwork(ctx); err != nil {
+	if err := c.createNetwork(ctx); err != nil {
 		return err
 	}
 
@@ -267,25 +271,6 @@ func (c *Cluster) createVolume(ctx context.Context, name, node string) error {
 				Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: name, Target: diskBack}}})
 	}
 	return err
-}
-
-// createContainer creates the node's container with its volume, and does not start it.
-func (c *Cluster) createContainer(ctx context.Context, m *node) error {
-	request, err := c.request(ctx, m)
-	if err != nil {
-		return err
-	}
-	m.created, err = c.engine.create(ctx, request)
-	if err != nil {
-		return fmt.Errorf("docker: create %s: %w", m.name, err)
-	}
-	m.container = m.created.ID
-
-	files := []file{{assertionsDirectory, 0o1777, nil}}
-	if c.options.Disks {
-		files = append(files, file{strings.TrimPrefix(diskAgent, "/"), 0o755, c.disks.agent})
-	}
-	return c.engine.give(ctx, m.container, "/", files...)
 }
 
 func (c *Cluster) Backend() string { return "docker" }
@@ -398,13 +383,12 @@ func (c *Cluster) retire(ctx context.Context, m *node) error {
 	return nil
 }
 
-// Close removes every container, network and volume of the run, even if ctx has ended.
-func (c *Cluster) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-	defer cancel()
-	_, err := c.engine.sweep(ctx, c.runID)
-	return errors.Join(err, c.engine.close())
-}
-
 // Leftovers removes the objects that Close failed to remove, and returns their names. Call Leftovers after Close.
-func (c *Cluster) Leftovers(ctx context.Context) ([]string, error) { return Sweep(ctx, c.runID) }
+func (c *Cluster) Leftovers(ctx context.Context) ([]string, error) {
+	e, err := connectForNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer e.close()
+	return e.sweep(ctx, c.runID)
+}

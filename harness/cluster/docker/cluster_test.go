@@ -58,6 +58,27 @@ func TestOneProcessOfTheAgentCutsCountsAndHeals(t *testing.T) {
 	}
 }
 
+func TestACutUsesTheAgentThatWasStartedAheadAlsoAfterARestart(t *testing.T) {
+	c, _ := startKVD(t, 2)
+	ctx := kvdtest.Deadline(t, time.Minute)
+	c.StartAgents(ctx)
+	if err := errors.Join(c.Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1")); err != nil {
+		t.Fatal(err)
+	}
+	c.StartAgents(ctx)
+
+	c.noAgent = errors.New("the cut has started an agent")
+	cut, err := c.Cut(ctx, []control.Link{{From: "n1", To: "n2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	dropped, err := cut.Dropped(ctx)
+	if err != nil || len(dropped) != 1 {
+		t.Errorf("the present namespace of n1 has the rules %v (error %v), want one", dropped, err)
+	}
+}
+
 func TestSweepRemovesTheObjectsOfAKilledLab(t *testing.T) {
 	needDocker(t)
 	id := fmt.Sprintf("test-%d-killed", os.Getpid())
@@ -73,7 +94,7 @@ func TestSweepRemovesTheObjectsOfAKilledLab(t *testing.T) {
 	removed, err := Sweep(t.Context(), id)
 	want := []string{
 		"container raftlab-" + id + "-n1", "container raftlab-" + id + "-n1-agent", "container raftlab-" + id + "-n2",
-		"network raftlab-" + id + "-net", "volume raftlab-" + id + "-n1", "volume raftlab-" + id + "-n2",
+		"network " + c.network.Name, "volume raftlab-" + id + "-n1", "volume raftlab-" + id + "-n2",
 	}
 	if err != nil || !slices.Equal(removed, want) {
 		t.Fatalf("Sweep removed %v with the error %v, want %v", removed, err, want)
@@ -158,6 +179,17 @@ func TestAnAgentOfAnotherVersionIsRefused(t *testing.T) {
 	}
 }
 
+func TestAnAgentOfAnotherVersionCutsNoLink(t *testing.T) {
+	c, _ := startKVD(t, 2)
+	c.agentCheck.wanted = "0"
+
+	_, err := c.Cut(t.Context(), []control.Link{{From: "n1", To: "n2"}})
+
+	if err == nil || !strings.Contains(err.Error(), "doesn't match this raftlab") {
+		t.Fatalf("Cut returned %v, want the refusal of the agent", err)
+	}
+}
+
 // Without the capability NET_ADMIN the kernel refuses the rules that cut links. CheckNetwork must return ErrUnsupported
 // in a container without NET_ADMIN.
 func TestLinksCannotBeCutWithoutNetAdmin(t *testing.T) {
@@ -207,8 +239,8 @@ func TestTheErrorNamesAnUnsupportedDockerAPIVersion(t *testing.T) {
 	}
 }
 
-func TestTheEngineOfTheCurrentDockerContextIsUsed(t *testing.T) {
-	needDocker(t)
+// writeContext returns a directory for DOCKER_CONFIG, whose current context is called far.
+func writeContext(t *testing.T, host string) string {
 	dir := t.TempDir()
 	meta := filepath.Join(dir, "contexts", "meta", fmt.Sprintf("%x", sha256.Sum256([]byte("far"))))
 	if err := os.MkdirAll(meta, 0o700); err != nil {
@@ -216,13 +248,18 @@ func TestTheEngineOfTheCurrentDockerContextIsUsed(t *testing.T) {
 	}
 	for path, text := range map[string]string{
 		filepath.Join(dir, "config.json"): `{"currentContext": "far"}`,
-		filepath.Join(meta, "meta.json"):  `{"Name": "far", "Metadata": {}, "Endpoints": {"docker": {"Host": "unix:///far/docker.sock"}}}`,
+		filepath.Join(meta, "meta.json"):  `{"Name": "far", "Metadata": {}, "Endpoints": {"docker": {"Host": "` + host + `"}}}`,
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	config.SetDir(dir)
+	return dir
+}
+
+func TestTheEngineOfTheCurrentDockerContextIsUsed(t *testing.T) {
+	needDocker(t)
+	config.SetDir(writeContext(t, "unix:///far/docker.sock"))
 	defer config.SetDir(filepath.Join(os.Getenv("HOME"), ".docker"))
 	t.Setenv("DOCKER_HOST", "")
 	if err := Available(t.Context()); err == nil || !strings.Contains(err.Error(), "unix:///far/docker.sock of context far") {

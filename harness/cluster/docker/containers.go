@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"net/url"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
+	"github.com/testcontainers/testcontainers-go/wait"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -31,9 +34,12 @@ import (
 // Containers injects faults into nodes that are containers. Cluster creates its own containers, and package compose adopts
 // the containers of a compose project.
 type Containers struct {
-	engine     *engine
-	runID      string // value of the label raftlab.run on everything that is created
-	owner      string // identifies the process that creates the objects; see scratch.Owner
+	engine *engine
+	runID  string // value of the label raftlab.run on everything that is created
+	owner  string // identifies the process that creates the objects; see scratch.Owner
+	// sessionLabels let Ryuk remove the agents and volumes with the nodes. They are nil unless testcontainers creates the nodes.
+	sessionLabels map[string]string
+
 	agentImage string
 	agentPath  string
 	noAgent    error // why no image has the agent; nil if agentImage has it
@@ -80,6 +86,7 @@ type node struct {
 	own       bool   // the lab has added the node to a compose project
 	policy    restartPolicy
 
+	linkAgent linkAgent
 	clock     links.Clock
 	memory    memoryAgent
 	observer  observer
@@ -88,6 +95,7 @@ type node struct {
 	// The following fields are empty if the container belongs to a compose project.
 	address netip.Addr
 	created *testcontainers.DockerContainer
+	wanted  wait.Strategy // by the user; may be nil
 	spec    harness.Spec
 	volume  string
 	build   control.Build
@@ -98,8 +106,9 @@ var (
 	_ control.Pauser = (*Containers)(nil)
 	_ links.Engine   = (*Containers)(nil)
 
-	_ control.Accompanied = (*Containers)(nil)
-	_ control.Attended    = (*Containers)(nil)
+	_ control.Accompanied  = (*Containers)(nil)
+	_ control.Attended     = (*Containers)(nil)
+	_ control.AgentStarter = (*Containers)(nil)
 )
 
 func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
@@ -124,13 +133,22 @@ func (c *Containers) node(name string) (*node, error) {
 func (c *Containers) objectName(what string) string { return "raftlab-" + c.runID + "-" + what }
 
 func (c *Containers) labels(role, node string) map[string]string {
-	return map[string]string{labelRun: c.runID, labelRole: role, labelNode: node, labelOwner: c.owner}
+	labels := map[string]string{labelRun: c.runID, labelRole: role, labelNode: node, labelOwner: c.owner}
+	maps.Copy(labels, c.sessionLabels)
+	return labels
 }
 
 func (n *node) id() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.container
+}
+
+// handle returns the container in testcontainers, or nil if Compose has created it.
+func (n *node) handle() *testcontainers.DockerContainer {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.created
 }
 
 // forget discards the known endpoint, so that the next call of Endpoint asks the engine.
@@ -177,8 +195,11 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 	}
 
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
+	if request, ok := errors.AsType[*url.Error](err); ok && request.Timeout() {
+		err = request.Err // without the ID of the container, a slow daemon gives all nodes the same error, which the run prints once
+	}
 	if err != nil {
-		return "", fmt.Errorf("docker: find the address of %s for clients: %w", name, late(err))
+		return "", fmt.Errorf("docker: ask the daemon for the node's address: %w", late(err))
 	}
 	if !inspected.Container.State.Running || inspected.Container.NetworkSettings == nil {
 		n.down = time.Now()
@@ -230,21 +251,29 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 		return err
 	}
 
-	n.forget()
-	err = retryTakenPorts(func() error {
+	if created := n.handle(); created != nil {
+		return c.startProcess(ctx, n, created.Start)
+	}
+	return c.startProcess(ctx, n, func(ctx context.Context) error {
 		_, err := c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
 		return err
 	})
+}
+
+// startProcess calls `start`, and then applies the faults of links to the new network namespace.
+func (c *Containers) startProcess(ctx context.Context, n *node, start func(context.Context) error) error {
+	n.forget()
+	err := retryTakenPorts(func() error { return start(ctx) })
 	n.forget()
 	if err != nil {
-		return fmt.Errorf("docker: start %s: %w", name, late(err))
+		return fmt.Errorf("docker: start %s: %w", n.name, late(err))
 	}
 
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
 	if err != nil {
-		return fmt.Errorf("docker: find the addresses of %s: %w", name, late(err))
+		return fmt.Errorf("docker: find the addresses of %s: %w", n.name, late(err))
 	}
-	return c.Return(ctx, name, addressesOf(inspected.Container))
+	return c.Return(ctx, n.name, addressesOf(inspected.Container))
 }
 
 func (c *Containers) Probe(ctx context.Context, name string) (harness.Probe, error) {
@@ -371,7 +400,11 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 		}
 	}
 
-	_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: signalText(signal)})
+	if created := n.handle(); created != nil && signal == syscall.SIGKILL {
+		err = stop(ctx, created)
+	} else {
+		_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: signalText(signal)})
+	}
 	endedMeanwhile := asked && errdefs.IsConflict(err)
 	if err != nil && !endedMeanwhile {
 		return fmt.Errorf("docker: kill %s: %w", name, late(err))
@@ -383,11 +416,11 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 }
 
 func (e *engine) ended(ctx context.Context, what, id string) error {
-	wait := e.api.ContainerWait(ctx, id, client.ContainerWaitOptions{Condition: container.WaitConditionNotRunning})
+	waiting := e.api.ContainerWait(ctx, id, client.ContainerWaitOptions{Condition: container.WaitConditionNotRunning})
 	select {
-	case <-wait.Result:
+	case <-waiting.Result:
 		return nil
-	case err := <-wait.Error:
+	case err := <-waiting.Error:
 		return fmt.Errorf("docker: %s has not exited: %w", what, late(err))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/testcontainers/testcontainers-go"
+	"github.com/testcontainers/testcontainers-go/wait"
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -26,7 +27,7 @@ import (
 //
 //	docker.Backend{}.With(testcontainers.WithWaitStrategy(wait.ForLog("listening")))
 //
-// The start of the cluster waits for the strategy at one node after the other, when all have started. A node that restarts or joins
+// The start of the cluster waits for the strategy at one node after the other, once the node is ready. A node that restarts or joins
 // later needs only the method Ready of the system.
 //
 // The lab names, connects, starts and kills the containers itself. Start refuses an option that would change this, such as WithName,
@@ -234,29 +235,21 @@ func rewound(files []testcontainers.ContainerFile) ([]testcontainers.ContainerFi
 	return files, nil
 }
 
-// awaitStrategies returns when each node meets the user's wait strategy.
-func (c *Cluster) awaitStrategies(ctx context.Context) error {
-	if c.options.customizers == nil {
+// usersStrategy returns the user's wait strategy for a node, or nil.
+func (c *Cluster) usersStrategy(m *node) wait.Strategy {
+	if m.wanted == nil {
 		return nil
 	}
-	c.options.customizers.waiting.Lock()
-	defer c.options.customizers.waiting.Unlock()
+	return wait.ForNop(func(ctx context.Context, _ wait.StrategyTarget) error {
+		c.options.customizers.waiting.Lock()
+		defer c.options.customizers.waiting.Unlock()
 
-	for _, name := range control.Names(c) {
-		m, err := c.node(name)
+		err := m.wanted.WaitUntilReady(ctx, waitTarget{m.created, c, m.name})
 		if err != nil {
-			return err
+			return fmt.Errorf("%s does not meet the wait strategy: %w", m.name, err)
 		}
-		if m.created.WaitingFor == nil {
-			continue
-		}
-
-		err = m.created.WaitingFor.WaitUntilReady(ctx, waitTarget{m.created, c, name})
-		if err != nil {
-			return fmt.Errorf("docker: %s does not meet the wait strategy: %w", name, err)
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // waitTarget lets a wait strategy reach a node as clients do. From a container, testcontainers would try a gateway, at which no port is

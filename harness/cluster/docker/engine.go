@@ -150,6 +150,7 @@ type endpoint struct {
 	name    string // for errors
 	host    string
 	options []client.Opt
+	tls     map[string]string // the environment variables that stand for the certificates of a context
 }
 
 // connect finds the engine as the docker command does: by DOCKER_HOST, DOCKER_CONTEXT or the current context. If the user has
@@ -163,7 +164,7 @@ func connect(ctx context.Context) (*engine, error) {
 	for _, at := range all {
 		e, err := ping(ctx, at)
 		if err == nil {
-			containers.NoteHost(e.host)
+			containers.NoteHost(e.host, at.tls)
 			return e, nil
 		}
 		failed.add(at, err)
@@ -177,7 +178,7 @@ func connect(ctx context.Context) (*engine, error) {
 func endpoints() ([]endpoint, error) {
 	if host := containers.ChosenHost(); host != "" {
 		if !strings.HasPrefix(host, sshScheme) {
-			return []endpoint{{host, host, []client.Opt{client.FromEnv}}}, nil
+			return []endpoint{{name: host, host: host, options: []client.Opt{client.FromEnv}}}, nil
 		}
 
 		var remote dockercontext.Endpoint // it calls ssh, which client.FromEnv does not
@@ -186,7 +187,7 @@ func endpoints() ([]endpoint, error) {
 		if err != nil {
 			return nil, fmt.Errorf("docker: DOCKER_HOST: %w", err)
 		}
-		return []endpoint{{host, host, options}}, nil
+		return []endpoint{{name: host, host: host, options: options}}, nil
 	}
 
 	name := os.Getenv("DOCKER_CONTEXT")
@@ -203,7 +204,7 @@ func endpoints() ([]endpoint, error) {
 
 	home, _ := os.UserHomeDir()
 	runtimeDir := os.Getenv("XDG_RUNTIME_DIR")
-	all := []endpoint{{client.DefaultDockerHost, client.DefaultDockerHost, nil}}
+	all := []endpoint{{name: client.DefaultDockerHost, host: client.DefaultDockerHost}}
 	for _, socket := range []string{
 		filepath.Join(runtimeDir, "docker.sock"), // rootless
 		filepath.Join(home, ".docker", "run", "docker.sock"),
@@ -214,7 +215,7 @@ func endpoints() ([]endpoint, error) {
 		"/run/podman/podman.sock",
 	} {
 		if _, err := os.Stat(socket); err == nil && filepath.IsAbs(socket) {
-			all = append(all, endpoint{"unix://" + socket, "unix://" + socket, nil})
+			all = append(all, endpoint{name: "unix://" + socket, host: "unix://" + socket})
 		}
 	}
 	return all, nil
@@ -236,8 +237,17 @@ func fromContext(name string) (endpoint, error) {
 	if err != nil {
 		return endpoint{}, err
 	}
+
+	tls := map[string]string{}
+	if found.TLSData != nil {
+		tls[client.EnvOverrideCertPath] = filepath.Join(contexts.GetStorageInfo(name).TLSPath, dockercontext.DockerEndpoint)
+		if !found.SkipTLSVerify {
+			tls[client.EnvTLSVerify] = "1"
+		}
+	}
+
 	options, err := found.ClientOpts()
-	return endpoint{fmt.Sprintf("%s of context %s", found.Host, name), found.Host, options}, err
+	return endpoint{fmt.Sprintf("%s of context %s", found.Host, name), found.Host, options, tls}, err
 }
 
 func ping(ctx context.Context, at endpoint) (*engine, error) {
@@ -267,9 +277,12 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 		return nil, err
 	}
 
-	u, err := url.Parse(at.host)
-	e.local = err == nil && (u.Scheme == "unix" || u.Scheme == "npipe")
+	e.local = isLocal(at.host)
 	return e, nil
+}
+
+func isLocal(host string) bool {
+	return strings.HasPrefix(host, "unix:") || strings.HasPrefix(host, "npipe:")
 }
 
 // reason returns the innermost error, because the Docker client repeats the text of this error at each level of wrapping.

@@ -16,28 +16,16 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// createOwnNetwork creates the network for the containers of the run, in which the lab can reach them.
-func (c *Containers) createOwnNetwork(ctx context.Context) (netip.Prefix, error) {
-	subnet, err := c.engine.createNetwork(ctx, c.objectName("net"), c.labels("network", ""))
-	if err != nil {
-		return subnet, err
-	}
-	return subnet, c.joinNetwork(ctx, c.objectName("net"), nil)
-}
-
-// createNetwork creates a bridge network with an unused subnet. The lab gives each node a fixed address in this subnet,
+// inFreeSubnet calls `create` with an unused subnet for a network. The lab gives each node a fixed address in this subnet,
 // because the rules that cut links contain the addresses of nodes.
-func (e *engine) createNetwork(ctx context.Context, name string, labels map[string]string) (netip.Prefix, error) {
+func (e *engine) inFreeSubnet(ctx context.Context, create func(*network.IPAM) error) (netip.Prefix, error) {
 	var last error
 	for range 20 {
 		subnet, err := e.freeSubnet(ctx)
 		if err != nil {
 			return netip.Prefix{}, err
 		}
-		_, err = e.api.NetworkCreate(ctx, name, client.NetworkCreateOptions{
-			Driver: "bridge", Labels: labels,
-			IPAM: &network.IPAM{Driver: "default", Config: []network.IPAMConfig{{Subnet: subnet, Gateway: host(subnet, 1)}}},
-		})
+		err = create(&network.IPAM{Driver: "default", Config: []network.IPAMConfig{{Subnet: subnet, Gateway: host(subnet, 1)}}})
 		if err == nil {
 			return subnet, nil
 		}

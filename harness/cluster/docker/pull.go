@@ -5,17 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"path"
 	"regexp"
 	"strings"
 
 	"github.com/distribution/reference"
-	"github.com/docker/cli/cli/config"
-	"github.com/moby/moby/api/pkg/authconfig"
-	"github.com/moby/moby/api/types/registry"
-	"github.com/moby/moby/client"
-	"github.com/moby/moby/client/pkg/jsonmessage"
 	"github.com/testcontainers/testcontainers-go"
 
 	"raftlab/harness"
@@ -30,12 +24,13 @@ func (b Backend) Prepare(ctx context.Context, system harness.System) error {
 		return err
 	}
 
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		c := &Cluster{system: system, options: b.Options}
-		c.init(e, b.RunID, b.AgentImage, b.AgentPath)
-		return nil, c.findImages(ctx)
-	})
-	return err
+	e, err := connectForNodes(ctx)
+	if err != nil {
+		return err
+	}
+	c := &Cluster{system: system, options: b.Options}
+	c.init(e, b.RunID, b.AgentImage, b.AgentPath)
+	return errors.Join(c.findImages(ctx), e.close())
 }
 
 // obtainImage returns the name under which the engine has an image, and pulls the image if necessary.
@@ -45,7 +40,7 @@ func (c *Cluster) obtainImage(ctx context.Context, name string, how testcontaine
 		return known.(string), nil
 	}
 
-	local, err := c.engine.obtainImage(ctx, name, how, testcontainers.ReadConfig().Config.HubImageNamePrefix)
+	local, err := c.engine.obtainImage(ctx, name, how, testcontainers.ReadConfig().Config.HubImageNamePrefix, pull)
 	if err == nil {
 		c.images.Store(name, local)
 	}
@@ -53,7 +48,9 @@ func (c *Cluster) obtainImage(ctx context.Context, name string, how testcontaine
 }
 
 // obtainImage follows testcontainers, except that a local image wins over its name with the prefix of a mirror.
-func (e *engine) obtainImage(ctx context.Context, name string, how testcontainers.ContainerRequest, hubPrefix string) (_ string, err error) {
+func (e *engine) obtainImage(
+	ctx context.Context, name string, how testcontainers.ContainerRequest, hubPrefix string, pull func(context.Context, string) error,
+) (_ string, err error) {
 	if name == labImage {
 		return e.raftdImage(ctx, ".")
 	}
@@ -86,11 +83,29 @@ func (e *engine) obtainImage(ctx context.Context, name string, how testcontainer
 		}
 	}
 
-	failed := e.pull(ctx, remote)
-	if failed != nil {
-		return "", errors.Join(fmt.Errorf("docker: pull %s: %w", remoteName, failed), err)
+	failed := pull(ctx, remoteName)
+	_, err = e.findImage(ctx, remoteName) // testcontainers does not notice a download that breaks off
+	if failed != nil || err != nil {
+		return "", fmt.Errorf("docker: pull %s: %w", remoteName, errors.Join(failed, err))
 	}
 	return remoteName, nil
+}
+
+// exemptFromMirror returns the name under which testcontainers uses a local image. With hub.image.name.prefix, it would look at the mirror
+// for any name that doesn't begin with a registry.
+func exemptFromMirror(image string) (string, error) {
+	if testcontainers.ReadConfig().Config.HubImageNamePrefix == "" {
+		return image, nil
+	}
+	if imageID.MatchString(image) {
+		return "", fmt.Errorf("%w: testcontainers would look for the image ID %s at its mirror; give the image a tag", control.ErrOption, image)
+	}
+
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil || reference.Domain(named) != hub {
+		return image, err
+	}
+	return "index." + named.String(), nil // the host name of Docker Hub; testcontainers treats docker.io as no registry
 }
 
 const hub = "docker.io"
@@ -106,21 +121,12 @@ func isUnpublished(image string) bool {
 	return imageID.MatchString(image) || err == nil && ownName.MatchString(strings.TrimPrefix(reference.FamiliarName(named), "library/"))
 }
 
-// pull uses the credentials of `docker login`. Without them, a public image can still be pulled.
-func (e *engine) pull(ctx context.Context, image reference.Named) error {
-	login, unreadable := config.LoadDefaultConfigFile(io.Discard).GetAuthConfig(reference.Domain(image))
-	auth, err := authconfig.Encode(registry.AuthConfig{
-		Username: login.Username, Password: login.Password, ServerAddress: login.ServerAddress,
-		IdentityToken: login.IdentityToken, RegistryToken: login.RegistryToken,
-	})
+// pull leaves the credentials to testcontainers, which knows those of `docker login`.
+func pull(ctx context.Context, image string) error {
+	provider, err := testcontainers.NewDockerProvider()
 	if err != nil {
 		return err
 	}
-
-	progress, err := e.api.ImagePull(ctx, reference.TagNameOnly(image).String(), client.ImagePullOptions{RegistryAuth: auth})
-	if err != nil {
-		return errors.Join(err, unreadable)
-	}
-	defer progress.Close()
-	return jsonmessage.DisplayStream(progress, io.Discard) // as for a build, only the body shows a late failure
+	defer provider.Close()
+	return provider.PullImage(ctx, image)
 }

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/cli/cli/config"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 
@@ -85,9 +84,7 @@ func logIn(t *testing.T, registry string) {
 		t.Fatal(err)
 	}
 
-	before := config.Dir()
-	config.SetDir(dir)
-	t.Cleanup(func() { config.SetDir(before) })
+	t.Setenv("DOCKER_CONFIG", dir)
 }
 
 func TestAMissingImageIsPulledWithTheLoginOfTheUser(t *testing.T) {
@@ -120,13 +117,7 @@ func TestAPullThatFailsNamesTheImage(t *testing.T) {
 
 // pullsFor returns the images that an engine without images is asked to pull.
 func pullsFor(t *testing.T, name, hubPrefix string) (pulls []string) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasSuffix(r.URL.Path, "/images/create") {
-			http.NotFound(w, r)
-			return
-		}
-		pulls = append(pulls, r.FormValue("fromImage")+":"+r.FormValue("tag"))
-	}))
+	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	api, err := client.New(client.WithHost("tcp://"+server.Listener.Addr().String()), client.WithAPIVersion("1.44"))
 	if err != nil {
@@ -134,8 +125,10 @@ func pullsFor(t *testing.T, name, hubPrefix string) (pulls []string) {
 	}
 	defer api.Close()
 
-	logIn(t, "other.invalid")
-	(&engine{api: api}).obtainImage(t.Context(), name, testcontainers.ContainerRequest{}, hubPrefix)
+	(&engine{api: api}).obtainImage(t.Context(), name, testcontainers.ContainerRequest{}, hubPrefix, func(_ context.Context, image string) error {
+		pulls = append(pulls, image)
+		return nil
+	})
 	return pulls
 }
 
@@ -153,7 +146,7 @@ func TestNoRegistryIsAskedForAnImageOfTheLab(t *testing.T) {
 
 func TestThePrefixOfAMirrorAppliesOnlyToDockerHub(t *testing.T) {
 	for name, want := range map[string]string{
-		"you/store":                    "mirror.invalid/you/store:latest",
+		"you/store":                    "mirror.invalid/you/store",
 		"own.invalid/raftlab/node:lab": "own.invalid/raftlab/node:lab",
 	} {
 		pulls := pullsFor(t, name, "mirror.invalid")

@@ -85,14 +85,24 @@ func (e *engine) reach(ctx context.Context, o Options) (err error) {
 	if c.self, err = e.findSelf(ctx); err != nil {
 		return err
 	}
-	if _, err := c.createOwnNetwork(ctx); err != nil {
+
+	// This also serves compose projects, which may be where testcontainers can't go.
+	name := c.objectName("net")
+	_, err = e.inFreeSubnet(ctx, func(ipam *network.IPAM) error {
+		_, err := e.api.NetworkCreate(ctx, name, client.NetworkCreateOptions{Driver: "bridge", Labels: c.labels("network", ""), IPAM: ipam})
+		return err
+	})
+	if err == nil {
+		err = c.joinNetwork(ctx, name, nil)
+	}
+	if err != nil {
 		return err
 	}
 
 	greeter := &node{name: "greeter"}
 	text := rand.Text()
 	port := network.MustParsePort(strconv.Itoa(greetPort))
-	hc := &container.HostConfig{NetworkMode: container.NetworkMode(c.objectName("net")), CapDrop: []string{"ALL"},
+	hc := &container.HostConfig{NetworkMode: container.NetworkMode(name), CapDrop: []string{"ALL"},
 		PortBindings: network.PortMap{port: {e.binding()}}}
 	err = retryTakenPorts(func() (err error) {
 		greeter.container, err = c.startAgent(ctx, c.objectName(greeter.name), c.labels("agent", ""), []string{"greet", port.Port(), text}, hc)

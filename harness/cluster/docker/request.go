@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/testcontainers/testcontainers-go"
+	tclog "github.com/testcontainers/testcontainers-go/log"
 
 	"raftlab/internal/harness/control"
 )
@@ -28,8 +29,18 @@ func (c *Cluster) request(ctx context.Context, m *node) (r testcontainers.Generi
 	if err != nil {
 		return r, err
 	}
-	r.Image = image
-	r.AlwaysPullImage = false
+	r.Image, err = exemptFromMirror(image)
+	if err != nil {
+		return r, err
+	}
+	r.AlwaysPullImage = false // obtainImage has applied it, and the substitutors
+	r.ImageSubstitutors = nil
+	m.wanted = user.WaitingFor // see startAndWait
+	r.WaitingFor = nil
+	if r.Logger == nil { // the run prints its own progress
+		r.Logger = tclog.NewNoopLogger()
+	}
+
 	r.Files, err = rewound(user.Files)
 	if err != nil {
 		return r, err
@@ -41,13 +52,10 @@ func (c *Cluster) request(ctx context.Context, m *node) (r testcontainers.Generi
 		return r, err
 	}
 
-	r.Name = c.objectName(m.name)
 	r.Labels = c.labels("member", m.name)
 	maps.Copy(r.Labels, user.Labels)
-	r.Networks = []string{c.objectName("net")}
 	r.Mounts = testcontainers.Mounts(testcontainers.VolumeMount(m.volume, testcontainers.ContainerMountTarget(c.options.Data)))
 	r.ConfigModifier = func(config *container.Config) {
-		config.Image = image // see withoutRyuk
 		config.Hostname = m.name
 		if user.WaitingFor == nil { // the lab checks readiness itself, but a wait strategy may ask for the health
 			config.Healthcheck = &container.HealthConfig{Test: []string{"NONE"}}
@@ -76,7 +84,7 @@ func (c *Cluster) request(ctx context.Context, m *node) (r testcontainers.Generi
 	}
 	r.Mounts = append(r.Mounts, user.Mounts...)
 	c.options.modify(&r.ContainerRequest, user)
-	return r, nil
+	return r, c.engine.killOnStop(ctx, &r.ContainerRequest)
 }
 
 // bindings publishes ports such as 8000/tcp or 9000-9002.

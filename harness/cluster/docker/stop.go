@@ -8,7 +8,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	"github.com/testcontainers/testcontainers-go"
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/backend/containers"
@@ -32,8 +34,28 @@ func (c *Containers) StopRule(ctx context.Context, name string) (rule control.St
 	if config.StopTimeout != nil {
 		rule.Grace = time.Duration(*config.StopTimeout) * time.Second
 	}
-	rule.Signal, err = containers.ParseSignal(cmp.Or(config.StopSignal, "SIGTERM"))
+	rule.Signal, err = containers.ParseSignal(cmp.Or(config.Labels[labelStopSignal], config.StopSignal, "SIGTERM"))
 	return rule, err
+}
+
+// labelStopSignal has the signal for a clean stop of a container that killOnStop has changed.
+const labelStopSignal = "raftlab.stop-signal"
+
+// killOnStop makes SIGKILL the stop signal of a container, so that Stop of testcontainers is a crash. Even with a timeout of zero, the
+// daemon sends the stop signal first, and after SIGTERM a leader could still hand over.
+func (e *engine) killOnStop(ctx context.Context, r *testcontainers.ContainerRequest) error {
+	image, err := e.findImage(ctx, r.Image)
+	if err != nil {
+		return err
+	}
+
+	configure := r.ConfigModifier
+	r.ConfigModifier = func(config *container.Config) {
+		configure(config)
+		config.Labels[labelStopSignal] = cmp.Or(config.StopSignal, image.stopSignal, "SIGTERM")
+		config.StopSignal = "SIGKILL"
+	}
+	return nil
 }
 
 // signalText is the reverse of containers.ParseSignal. It prefers the name, because the engine may run on a system with other numbers.

@@ -37,7 +37,7 @@ func TestContainersAreRemovedBeforeThoseWhoseNamespacesTheyShare(t *testing.T) {
 			}
 			delete(uses, name)
 			return nil
-		}})
+		}, name})
 	}
 	removed, err := removeAll(all)
 	if !slices.Equal(removed, []string{"container agent", "container exporter", "container node", "container sidecar"}) || err == nil {

@@ -198,6 +198,7 @@ type object struct {
 	kind, name string
 	labels     map[string]string
 	remove     func() error
+	id         string
 }
 
 func (e *engine) objects(ctx context.Context, label string) (all []object, err error) {
@@ -219,16 +220,16 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 			}
 			_, err := e.api.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 			return err
-		}})
+		}, c.ID})
 	}
 	for _, n := range networks.Items {
 		all = append(all, object{"network", n.Name, n.Labels, func() error {
 			_, err := e.api.NetworkRemove(ctx, n.ID, client.NetworkRemoveOptions{})
 			return err
-		}})
+		}, n.ID})
 	}
 	for _, v := range volumes.Items {
-		all = append(all, object{"volume", v.Name, v.Labels, func() error { return e.removeVolume(ctx, v.Name, v.Labels) }})
+		all = append(all, object{"volume", v.Name, v.Labels, func() error { return e.removeVolume(ctx, v.Name, v.Labels) }, v.Name})
 	}
 
 	// Images of ReplaceFile, also if the build was interrupted, and images of services without the field `image`.
@@ -247,7 +248,7 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 				err = errors.Join(err, e.removeImage(ctx, name))
 			}
 			return err
-		}})
+		}, i.ID})
 	}
 
 	if err := errors.Join(err1, err2, err3, err4); err != nil {

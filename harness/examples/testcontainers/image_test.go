@@ -3,6 +3,7 @@ package store_test
 import (
 	"flag"
 	"log"
+	"os"
 	"os/exec"
 	"testing"
 )
@@ -21,6 +22,11 @@ func TestMain(m *testing.M) {
 	said, err := build.CombinedOutput()
 	if err != nil {
 		log.Fatalf("build the image: %v\n%s", err, said)
+	}
+
+	// This lets the example run without a registry. Your tests can leave it out: Ryuk then removes the containers of a killed test.
+	if os.Getenv("TESTCONTAINERS_RYUK_DISABLED") == "" {
+		os.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
 	}
 	m.Run()
 }
