@@ -31,6 +31,11 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 		return err
 	}
 
+	if slices.ContainsFunc(p.Schedule.Planned(), needsAgent) {
+		p.agents.starter, _ = p.Cluster.(control.AgentStarter)
+		p.agents.start()
+	}
+
 	defer p.waiting("the nodes to be ready", system.why)()
 	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()

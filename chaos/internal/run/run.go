@@ -64,6 +64,7 @@ type run struct {
 	saying      sync.Mutex     // locked during each call of Say
 	front       *proxy.Clients // proxy that can cut clients off from a node; nil if the schedule has no such fault
 	active      activeFaults
+	agents      agents
 	unannounced sync.Map // for the number of each fault that is being injected, the function that prints its line once
 	pace        *pace
 	tracker     pending.Tracker

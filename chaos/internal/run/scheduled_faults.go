@@ -348,6 +348,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
+	p.agents.renewFor(t.others())
 	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended && !t.Fault.Directs() { // a chain reads before it writes
 		p.preserveKeys()
 	}
@@ -392,6 +393,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	calm := p.hurryFor(true)
 	healed := t.Heal(uncancelled)
 	calm()
+	p.agents.renewFor(t.others())
 	p.active.change(&t.Injection, func(f *fault.Record) {
 		f.HealedAt = p.recorder.Now()
 		f.ResentAt = p.resentAt(*f)

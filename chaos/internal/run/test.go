@@ -126,6 +126,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	if err == nil {
 		err = p.startLoad(ctx)
 	}
+	p.agents.await(p.waiting)
 	if err == nil {
 		stopWatch := overload.Watch()
 		p.measureFirstElection()
@@ -135,6 +136,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 		undecided, stopJudging := p.untilDecided(ctx)
 		p.runSchedule(undecided)
 		p.settle(ctx)
+		p.agents.await(p.waiting)
 
 		stopJudging()
 		stopAsking()
