@@ -98,6 +98,7 @@ type Client struct {
 
 	renewals   renewals
 	probes     sharedProbes
+	shares     shares
 	random     random
 	background background // removes keys of locks
 }
@@ -152,6 +153,7 @@ func New(config Config) (*Client, error) {
 	c.connecting = make(chan struct{}, connectingMax)
 	c.renewals.turns = make(chan struct{}, idleConnectionsMax)
 	c.probes.latest = map[probeTarget]*sharedProbe{}
+	c.shares.current = map[int]*share{}
 
 	transport := &http.Transport{
 		DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: idleConnectionsMax, IdleConnTimeout: 30 * time.Second,

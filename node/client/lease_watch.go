@@ -14,7 +14,7 @@ import (
 const (
 	// holderWatchesMax limits the holders of one client that watch their keys.
 	holderWatchesMax = 32
-	// watchDelay is the longest time before a holder begins to watch its key. A watch needs a connection of its own, which a short turn saves.
+	// watchDelay is the longest time before a holder begins to watch its key. A short turn then needs no watch.
 	watchDelay = 100 * time.Millisecond
 	// watchBackoffMax is the largest multiple of the first delay that lies between two attempts to watch.
 	watchBackoffMax = time.Minute / watchDelay

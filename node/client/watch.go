@@ -42,6 +42,8 @@ type Change struct {
 // acknowledged before the loop began. If a node fails, Watch continues at another one, and waits for as long as the cluster is down; WatchWith
 // tells about this. The only error comes last: the context has ended, the cluster has refused the request, or ten states in a row were
 // cut short, because the keys change faster than they arrive. The code of this Error is "too_slow".
+//
+// The watches of a client share one stream from each node. A slow loop never delays the others: it moves to a connection of its own.
 func (c *Client) Watch(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return onlyChanges(c.WatchWith(ctx, WatchOptions{Prefix: prefix}))
 }
@@ -88,7 +90,7 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 	return func(yield func(Event, error) bool) {
 		s := newStream(o, c.config.Attempt, yield)
 		if optional {
-			s.header = http.Header{lockqueue.HeaderOptional: {"true"}}
+			s.header.Set(lockqueue.HeaderOptional, "true")
 		}
 
 		var order []int // the nodes that have not been tried since the watch last worked
@@ -117,6 +119,11 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 			}
 			if err == errLeft {
 				return
+			}
+			if errors.Is(err, errBacklog) { // nothing is down
+				s.alone = true
+				order = append([]int{node}, order...)
+				continue
 			}
 			if s.unfinished >= unfinishedMax && ctx.Err() == nil {
 				yield(Event{}, &Error{Code: "too_slow", watching: true,
@@ -177,6 +184,7 @@ type stream struct {
 	progress time.Duration // the longest silence of a node that works
 	reports  bool          // the caller wants each line "progress"
 	up       bool          // this connection has yielded an event
+	alone    bool          // it shares no stream; see backlogMax
 	down     *Error        // why the last connection has failed
 
 	unfinished int // states that have begun since the last complete one
@@ -190,7 +198,7 @@ func newStream(o WatchOptions, attempt time.Duration, yield func(Event, error) b
 	if !s.reports {
 		s.progress = max(attempt, 100*time.Millisecond)
 	}
-	s.call = call{method: http.MethodGet, path: "/v1/watch", query: url.Values{"progress": {s.progress.String()}}}
+	s.call = call{method: http.MethodGet, path: "/v1/watch", header: http.Header{}, query: url.Values{"progress": {s.progress.String()}}}
 	for name, value := range map[string]string{"prefix": o.Prefix, "key": o.Key, "cursor": o.Cursor} {
 		if value != "" {
 			s.query.Set(name, value)
@@ -228,7 +236,12 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 	}()
 
 	answered := c.awaitReady(node, patience, silence)
-	reply, _, err := c.send(ctx, c.nodes[node], &s.call)
+	var reply *http.Response
+	if s.alone {
+		reply, _, err = c.send(ctx, c.nodes[node], &s.call)
+	} else {
+		reply, err = c.sendShared(ctx, node, s.call)
+	}
 	answered()
 	connected()
 	if err != nil {

@@ -106,14 +106,15 @@ func (c *call) concerns(request *http.Request) bool {
 	return !c.writes || request.Method != http.MethodGet
 }
 
-// begin registers a request that is about to leave, and chooses its mishap. The client's probes belong to no call.
+// begin registers a request that is about to leave, and chooses its mishap. The client's probes and the ends of its watches belong to no call.
 func (a *application) begin(node string, request *http.Request) *exchange {
 	x := &exchange{request: request, node: node, sent: time.Now()}
 	a.system.countRequest(request.Header.Get("Idempotency-Key"))
 	a.leases.begin(x)
 
 	c := a.current.Load()
-	if c == nil || request.Method == http.MethodHead {
+	endsWatch := request.Method == http.MethodDelete && request.URL.Path == "/v1/watch"
+	if c == nil || request.Method == http.MethodHead || endsWatch {
 		return x
 	}
 

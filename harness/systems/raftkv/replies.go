@@ -128,6 +128,8 @@ func (s situation) problemOf(reply *http.Response, body []byte) string {
 		return ""
 	case status == http.StatusOK:
 		return unless(isStream || reply.Header.Get("Raft-Index") != "", "lacks the header Raft-Index")
+	case status == http.StatusNoContent:
+		return unless(isStream && s.Header.Get("Raft-Watch") != "", notAllowed)
 	case status == http.StatusNotModified:
 		return unless(s.getsKey() && s.Header.Get("If-None-Match") != "", notAllowed)
 	case status == http.StatusTemporaryRedirect:

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness/attempt"
 	"raftlab/internal/history/calls"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
 )
@@ -73,6 +74,13 @@ func (a *application) follow(ctx context.Context, feed string, from calls.Watchi
 		o.Progress = 100 * time.Millisecond
 	}
 
+	if len(a.nodes) == 1 { // so both watches are at one node, and share its stream
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		a.running.Go(func() { a.comeAndGo(ctx, o.Prefix) })
+		time.Sleep(time.Duration(from.After%2) * visitPause) // the stream is opened by either of them
+	}
+
 	failuresLeft := 1 // the workload asks another node if this one does not accept the stream
 	for event, err := range a.client.WatchWith(ctx, o) {
 		switch {
@@ -91,6 +99,35 @@ func (a *application) follow(ctx context.Context, feed string, from calls.Watchi
 		deliver(messageOf(event, o.Prefix))
 	}
 	return nil
+}
+
+// A visit is a watch of a few events. visitPause is an odd time, so that it ends with no other timer.
+const (
+	visitEvents = 4
+	visitPause  = 23*time.Millisecond + 211
+)
+
+// comeAndGo joins and leaves the stream of a feed with short watches, which the history does not have. It checks their order itself.
+func (a *application) comeAndGo(ctx context.Context, prefix string) {
+	for sleep.For(ctx, visitPause/3) && a.life.Err() == nil {
+		var events int
+		var last raftd.Version
+		for event, err := range a.client.WatchWith(ctx, raftd.WatchOptions{Prefix: prefix}) {
+			if err != nil || event.Down != nil {
+				sleep.For(ctx, 20*visitPause)
+				break
+			}
+			if !event.Reset && (events == 0 || len(event.Changes) > 0 && event.Index <= last) {
+				a.report("a watch on a shared stream has got changes without a state, or out of order")
+			}
+
+			last = event.Index
+			events++
+			if events == visitEvents {
+				break
+			}
+		}
+	}
 }
 
 // endsWithin is twice the seconds after which a node that is behind ends its watches. Without a leader, it ends them sooner.

@@ -28,6 +28,7 @@ type keyHandler struct {
 
 	watchPatience time.Duration       // how long a watcher may read nothing
 	largePieces   *semaphore.Weighted // limits the watches that write with a large buffer
+	streams       *sharedStreams
 
 	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
 
@@ -45,6 +46,7 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
+		streams:  &sharedStreams{byName: map[streamName]*watchSet{}},
 		listings: &listings{waiting: map[listingKey]waitingListing{}},
 	}
 }

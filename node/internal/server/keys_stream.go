@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/node/internal/sharedwatch"
 	changes "raftlab/node/internal/watch"
 )
 
@@ -34,13 +36,10 @@ var (
 	largeBuffers = sync.Pool{New: func() any { return new(make([]byte, changes.BufferBytes)) }}
 )
 
-// stream sends one watch to its client.
+// stream sends one watch to its client, or several that share it.
 type stream struct {
-	k        *keyHandler
-	watcher  *changes.Watcher
-	ready    chan struct{}
-	progress time.Duration
-	release  func() // of Tokens.guardStream
+	k *keyHandler
+	*watchSet
 
 	out     streamWriter
 	conn    *connection // nil if net/http still has the connection
@@ -54,25 +53,7 @@ type streamWriter interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// newStream opens a watch that beginWaiting has counted. The caller must call serve or close. The watch ends with the right of its caller.
-func (k *keyHandler) newStream(r *http.Request, request changes.Request, progress time.Duration) *stream {
-	s := &stream{k: k, ready: make(chan struct{}, 1), progress: progress}
-	request.Cluster, request.Wake = k.node.Status().Cluster, func() {
-		select {
-		case s.ready <- struct{}{}:
-		default:
-		}
-	}
-	s.watcher = k.hub.Watch(request)
-	s.release = k.tokens.guardStream(r, readKeys, request.Filter.Key, func() { s.watcher.End("unauthorized") })
-	return s
-}
-
-func (s *stream) close() {
-	s.release()
-	s.watcher.Close()
-	s.k.waiting.Add(-1)
-}
+func (s *stream) close() { s.k.streams.close(s.watchSet) }
 
 // serve sends the headers and the stream. If it can take the connection, it returns at once, and the stream has its own goroutine.
 func (s *stream) serve(x *exchange) {
@@ -88,7 +69,7 @@ func (s *stream) serve(x *exchange) {
 	}
 	defer s.close()
 	control.SetReadDeadline(time.Time{}) // fails only in tests, as in limitRead
-	defer context.AfterFunc(x.r.Context(), func() { s.watcher.End(clientGone) })()
+	defer context.AfterFunc(x.r.Context(), s.abandon)()
 	s.out = flushingWriter{x, control}
 	s.run()
 }
@@ -116,7 +97,7 @@ func (s *stream) detach(taken net.Conn) {
 		for b, err := make([]byte, 64), error(nil); err == nil; { // ends when either side closes the connection
 			_, err = s.conn.TCPConn.Read(b)
 		}
-		s.watcher.End(clientGone)
+		s.abandon()
 	}()
 	go func() {
 		defer s.conn.all.removeStream(s.conn)
@@ -129,17 +110,13 @@ func (s *stream) detach(taken net.Conn) {
 	}()
 }
 
-// run sends the stream. It returns io.EOF after the line `end`, or the reason why the stream broke.
+// run sends the stream. It returns io.EOF after the last watch has ended, or the reason why the stream broke.
 func (s *stream) run() error {
-	quiet := time.AfterFunc(s.progress, s.watcher.Report)
-	defer quiet.Stop()
 	for more := false; ; {
 		var err error
-		more, err = s.sendNext(more, quiet)
-		stalled := errors.Is(err, os.ErrDeadlineExceeded) && !s.k.draining.Load()
-		if stalled || errors.Is(err, changes.ErrSlow) {
-			s.k.metrics.watchesCut.Inc()
-			s.k.log.Warn("closed a watch: its client is reading too slowly, or this node loaded a snapshot")
+		more, err = s.sendNext(more || s.countDue() > 1)
+		if errors.Is(err, os.ErrDeadlineExceeded) && !s.k.draining.Load() {
+			s.noteCut()
 		}
 		if err != nil {
 			return err
@@ -150,26 +127,70 @@ func (s *stream) run() error {
 	}
 }
 
-// sendNext sends one piece of the stream. The piece may be large if the last one was not enough.
-func (s *stream) sendNext(large bool, quiet *time.Timer) (more bool, err error) {
+func (s *stream) noteCut() {
+	s.k.metrics.watchesCut.Inc()
+	s.k.log.Warn("closed a watch: its client is reading too slowly, or this node loaded a snapshot")
+}
+
+// sendNext sends the next pieces of the watches that are due, in one write. It may be large if a small one is not enough.
+func (s *stream) sendNext(large bool) (more bool, err error) {
 	pool := &smallBuffers
 	if large && s.k.largePieces.TryAcquire(1) {
 		defer s.k.largePieces.Release(1)
 		pool = &largeBuffers
 	}
 	buffer := pool.Get().(*[]byte)
-	b, more, err := s.watcher.Next((*buffer)[:chunkHeadBytes])
-	if len(b) > chunkHeadBytes {
-		if failed := s.write(b, err == io.EOF); failed != nil {
-			err = failed
+	b := (*buffer)[:chunkHeadBytes]
+	for !more && err == nil && len(b) < len(*buffer)/2 {
+		w := s.nextDue()
+		if w == nil {
+			break
 		}
-		quiet.Reset(s.progress)
+		b, more, err = s.appendPiece(b, w)
+	}
+
+	if len(b) > chunkHeadBytes {
+		err = cmp.Or(s.write(b, err == io.EOF), err)
 	}
 	pool.Put(buffer)
 	if err == nil && s.conn != nil && s.unsent >= unsentMax {
 		s.unsent, err = 0, awaitSent(s.conn.raw)
 	}
-	return more, err
+	return s.countDue() > 0, err
+}
+
+// appendPiece appends what a watch has to send, and reports whether the buffer is too full for the rest. An error ends the stream, which a
+// shared one does only with its last watch.
+func (s *stream) appendPiece(b []byte, w *streamedWatch) (_ []byte, more bool, err error) {
+	before := len(b)
+	if s.isShared() {
+		b = sharedwatch.AppendFrame(b, w.number)
+	}
+	start := len(b)
+	b, more, err = w.watcher.Next(b)
+	if more {
+		w.wake()
+	}
+	if err == changes.ErrSlow {
+		s.noteCut()
+	}
+
+	if len(b) == start {
+		b = b[:before]
+	} else {
+		w.quiet.Reset(w.progress)
+	}
+	if !s.isShared() {
+		return b, more, err
+	}
+
+	if len(b) > start {
+		sharedwatch.ExtendFrame(b, start)
+	}
+	if err != nil {
+		return sharedwatch.AppendFrame(b, w.number), false, s.finish(w)
+	}
+	return b, more, nil
 }
 
 // write writes the bytes after the first chunkHeadBytes.

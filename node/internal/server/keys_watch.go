@@ -6,6 +6,7 @@ import (
 
 	"raftlab/node"
 	"raftlab/node/internal/lockqueue"
+	"raftlab/node/internal/sharedwatch"
 	changes "raftlab/node/internal/watch"
 )
 
@@ -25,6 +26,11 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	defer k.release(x)
 	p, request, f := parseWatch(x.r)
+	var name streamName
+	var number uint64
+	if f == nil {
+		name, number, f = parseSharing(x)
+	}
 	if f == nil {
 		f = x.rights.permit(readKeys, request.Filter.Key)
 	}
@@ -49,15 +55,25 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
-	s := k.newStream(x.r, request, p.progress)
+	w := k.newWatch(x.r, request, p.progress)
+	w.number = number
 	if k.draining.Load() { // Drain may have ended the other watchers before this one was open
-		s.close()
+		w.close()
 		return refusal(node.ErrStopped)
 	}
+	s := &stream{k: k, watchSet: k.streams.place(name, w)}
+	if s.watchSet == nil {
+		x.WriteHeader(http.StatusNoContent)
+		return nil
+	}
+
 	h := x.Header()
 	h.Set("Content-Type", "application/x-ndjson")
 	if request.Events {
 		h.Set("Content-Type", typeEvents)
+	}
+	if s.isShared() {
+		h.Set("Content-Type", sharedwatch.ContentType)
 	}
 	h.Set("X-Accel-Buffering", "no") // nginx would collect the lines (proxy_buffering)
 	h.Set("Connection", "close")
@@ -68,6 +84,23 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	s.serve(x)
 	return nil
+}
+
+// parseSharing returns the stream that a watch asks to share, and its number there. Without such a stream, the name is zero.
+func parseSharing(x *exchange) (streamName, uint64, *failure) {
+	value := x.r.Header.Get(sharedwatch.Header)
+	if value == "" || x.r.Method == http.MethodHead {
+		return streamName{}, 0, nil
+	}
+
+	name, numbers, err := sharedwatch.ParseHeader(value)
+	switch {
+	case err != nil:
+		return streamName{}, 0, refuse(http.StatusBadRequest, "bad_parameter", "%v", err)
+	case len(numbers) > 1:
+		return streamName{}, 0, refuse(http.StatusBadRequest, "bad_parameter", "%s: a request opens one watch, so it takes one number", sharedwatch.Header)
+	}
+	return streamName{x.rights.name, name}, numbers[0], nil
 }
 
 func wantsEvents(r *http.Request) bool {

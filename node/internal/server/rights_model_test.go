@@ -195,6 +195,7 @@ func (m *rightsModel) rules() map[string]func() *modelRequest {
 		}
 	}
 	add(modelRequest{open: true}, "GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt")
+	add(modelRequest{}, "DELETE /v1/watch") // names no key, and reaches only the caller's own streams
 	add(modelRequest{metrics: true}, "GET /metrics")
 	add(modelRequest{operator: true},
 		"GET /", "GET /version", "GET /v1/status", "GET /__pyraft/identity", "GET /__pyraft/peers", "GET /__pyraft/status", "GET /__pyraft/events",

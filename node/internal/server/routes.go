@@ -21,7 +21,7 @@ const (
 var actionsOfRoutes = map[string]action{
 	"GET /{key}": nameKeys, "PUT /{key}": nameKeys, "DELETE /{key}": nameKeys,
 	"GET /v1/kv/{key}": nameKeys, "PUT /v1/kv/{key}": nameKeys, "DELETE /v1/kv/{key}": nameKeys, "POST /v1/renew/{key}": nameKeys,
-	"GET /v1/kv": nameKeys, "DELETE /v1/kv": nameKeys, "GET /v1/watch": nameKeys, "POST /v1/txn": nameKeys,
+	"GET /v1/kv": nameKeys, "DELETE /v1/kv": nameKeys, "GET /v1/watch": nameKeys, "DELETE /v1/watch": nameKeys, "POST /v1/txn": nameKeys,
 	"GET /metrics": readMetrics,
 }
 
@@ -177,6 +177,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, withoutSlash)
 	s.handle(router, http.MethodPost, renewPrefix+"*key", "/v1/renew/{key}", s.withKey(writeKeys, s.keys.renewKey, withoutSlash))
 	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)
+	register(http.MethodDelete, watchPath, watchPath, s.keys.endWatches)
 	register(http.MethodPost, txnPath, txnPath, s.keys.transact)
 	register(http.MethodPost, "/__pyraft/snapshot", "/__pyraft/snapshot", s.admin.takeSnapshot)
 	register(http.MethodPost, "/__pyraft/leader", "/__pyraft/leader", s.admin.transfer)
