@@ -109,12 +109,11 @@ const (
 
 // comeAndGo joins and leaves the stream of a feed with short watches, which the history does not have. It checks their order itself.
 func (a *application) comeAndGo(ctx context.Context, prefix string) {
-	for sleep.For(ctx, visitPause/3) && a.life.Err() == nil {
+	for pause := visitPause / 3; sleep.For(ctx, pause) && a.life.Err() == nil; pause = 10 * visitPause {
 		var events int
 		var last raftd.Version
 		for event, err := range a.client.WatchWith(ctx, raftd.WatchOptions{Prefix: prefix}) {
 			if err != nil || event.Down != nil {
-				sleep.For(ctx, 20*visitPause)
 				break
 			}
 			if !event.Reset && (events == 0 || len(event.Changes) > 0 && event.Index <= last) {
