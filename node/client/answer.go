@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -16,6 +17,7 @@ type answer struct {
 	header http.Header
 	body   []byte
 	node   uint32 // index in Client.nodes
+	merged *Value // the key, if this is a part of the answer to a merged request, whose headers describe no key
 
 	fromOtherCluster bool // the node is not in the cluster of the client
 }
@@ -24,11 +26,27 @@ type answer struct {
 // too. A proxy may remove the ETag, as Envoy does when it compresses a reply (envoy#35152).
 func (a *answer) writtenVersion() (Version, error) {
 	version := cmp.Or(versionOf(a.header.Get("Etag")), versionOf(a.header.Get("Raft-Index")))
+	if a.merged != nil {
+		version = a.merged.Version
+	}
 	if version == 0 {
 		return 0, &Error{Status: a.status, Code: versionLost, Unknown: true,
 			Message: "the response has no version; configure proxies to pass the ETag and Raft-Index headers through"}
 	}
 	return version, nil
+}
+
+// value returns the key that a GET has read.
+func (a *answer) value() Value {
+	if a.merged != nil {
+		return *a.merged
+	}
+
+	storedType, _, _ := strings.Cut(a.header.Get("Content-Type"), ";") // without the charset, as in lists and watches
+	v := Value{Data: a.body, ContentType: storedType, Version: versionOf(a.header.Get("Etag"))}
+	v.TTL = a.milliseconds("Raft-Ttl-Ms")
+	v.ExpiresIn = a.milliseconds("Raft-Expires-In-Ms")
+	return v
 }
 
 // milliseconds returns the duration in a header, or zero without the header.

@@ -33,6 +33,9 @@ type call struct {
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
 
+	merger   *merger // if not nil, an attempt can share its request with other calls
+	storeKey string  // the key in the path, for the merger
+
 	firstNode *uint32 // if not nil, the first attempt goes to this node instead of Client.next
 
 	// within, if not zero, is a deadline for all attempts, except one that waits for a ready node; see awaitReady.
@@ -312,6 +315,13 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 //
 // The attempt ends when the node has been silent for the time `patience`; but see awaitReady.
 func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
+	if w.merger != nil {
+		return w.merger.attempt(ctx, c, node, w, patience)
+	}
+	return c.attemptAlone(ctx, node, w, patience)
+}
+
+func (c *Client) attemptAlone(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(patience, func() { cancel(errSilent) })
@@ -382,7 +392,7 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 		w.upload.track(request)
 	}
 
-	maps.Copy(request.Header, w.header)
+	w.setHeaders(request.Header.Set)
 	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
@@ -390,19 +400,26 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 	if cluster := c.clusterName(); cluster != "" {
 		request.Header.Set(headerCluster, cluster)
 	}
+	return request, nil
+}
+
+// setHeaders sets the headers that belong to the call, and not to the client.
+func (w *call) setHeaders(set func(name, value string)) {
+	for name, values := range w.header {
+		set(name, values[0])
+	}
 	if w.key != "" {
-		request.Header.Set("Idempotency-Key", w.key)
+		set("Idempotency-Key", w.key)
 	}
 	if w.since != 0 {
-		request.Header.Set("Idempotency-Since", strconv.FormatUint(w.since, 10))
+		set("Idempotency-Since", strconv.FormatUint(w.since, 10))
 	}
 	if w.contentType != "" {
-		request.Header.Set("Content-Type", w.contentType)
+		set("Content-Type", w.contentType)
 	}
 	for _, condition := range w.conditions {
-		request.Header.Set(condition.header, condition.value)
+		set(condition.header, condition.value)
 	}
-	return request, nil
 }
 
 // recordIndex stores the index in c.seen if it is the highest so far. A replayed answer has the old index of the first attempt.

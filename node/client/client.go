@@ -9,6 +9,8 @@
 //
 // Each write has an idempotency key, so it takes effect once even if the client sends it several times.
 //
+// Use one Client for all goroutines. Concurrent calls of Get and Put then share requests, for which a call waits at most 2 ms.
+//
 // If a write returns an error, OutcomeOf says whether the write certainly failed, or may have taken effect. The client repeats a
 // write until it gets an answer or the context ends, so an unknown outcome is rare. If the disk or the memory of the cluster stays full for
 // three seconds, the write fails with the code "disk_full" or "memory_full".
@@ -96,6 +98,8 @@ type Client struct {
 	holderWatches chan struct{} // has an element for each holder that watches its key
 	connecting    chan struct{} // has an element for each watch that waits for the headers of its reply
 
+	reads, puts *merger
+
 	renewals   renewals
 	probes     sharedProbes
 	shares     shares
@@ -106,8 +110,9 @@ type Client struct {
 // attemptMax is the longest timeout that a node accepts for a request.
 const attemptMax = time.Minute
 
-// idleConnectionsMax is the number of connections to each node that the client keeps for later requests.
-const idleConnectionsMax = 64
+// idleConnectionsMax is the number of connections to each node that the client keeps for later requests: as many as a node serves
+// at a time, so that a client with many goroutines reuses each one.
+const idleConnectionsMax = 4096
 
 // New returns a Client. The Client opens no connection before its first request.
 func New(config Config) (*Client, error) {
@@ -151,8 +156,10 @@ func New(config Config) (*Client, error) {
 	c.surveying = make(chan struct{}, 1)
 	c.holderWatches = make(chan struct{}, holderWatchesMax)
 	c.connecting = make(chan struct{}, connectingMax)
-	c.renewals.turns = make(chan struct{}, idleConnectionsMax)
+	c.renewals.turns = make(chan struct{}, renewalTurnsMax)
 	c.probes.latest = map[probeTarget]*sharedProbe{}
+	c.reads = newReads()
+	c.puts = newPuts()
 	c.shares.current = map[int]*share{}
 
 	transport := &http.Transport{
@@ -238,17 +245,14 @@ type Version uint64
 
 // Get reads a key. Get is linearizable: it sees every write that was acknowledged before the call.
 func (c *Client) Get(ctx context.Context, key string) (Value, error) {
-	a, err := c.retry(ctx, &call{method: http.MethodGet, path: keyPath(key)})
+	a, err := c.retry(ctx, &call{method: http.MethodGet, path: keyPath(key), merger: c.reads, storeKey: key})
 	if err != nil {
 		return Value{}, err
 	}
-	storedType, _, _ := strings.Cut(a.header.Get("Content-Type"), ";") // without the charset, as in lists and watches
-	v := Value{Data: a.body, ContentType: storedType, Version: versionOf(a.header.Get("Etag"))}
+	v := a.value()
 	if v.Version == 0 {
 		return Value{}, noVersion(key)
 	}
-	v.TTL = a.milliseconds("Raft-Ttl-Ms")
-	v.ExpiresIn = a.milliseconds("Raft-Expires-In-Ms")
 	v.keepUntoldTTL()
 	return v, nil
 }
@@ -276,6 +280,8 @@ func IfAbsent() Condition { return Condition{header: "If-None-Match", value: "*"
 // mark. After an error, OutcomeOf tells whether the write took effect.
 func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Condition) (Version, error) {
 	w := &call{method: http.MethodPut, path: keyPath(key), body: v.Data, contentType: v.ContentType, conditions: conditions}
+	w.merger = c.puts
+	w.storeKey = key
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}

@@ -19,6 +19,8 @@ const (
 	batchLeasesMax = 128
 	// batchBytesMax keeps a batch below the size from which a request waits behind uploads, at a node and on its way to the leader.
 	batchBytesMax = linkBytesPerSecond - len(`{"then":[]}`) - 1
+	// renewalTurnsMax is the number of batches that may be under way.
+	renewalTurnsMax = 64
 	// fewLeases is the number of leases up to which a renewal waits for no others.
 	fewLeases = 16
 	// gatherShare is the part of its TTL for which the first lease of a batch waits for others: a tenth of the time between two renewals.

@@ -10,7 +10,7 @@ import (
 // While nothing can be committed, no route may say that it has changed the cluster or a key, not even when the request is repeated.
 func TestNoRouteConfirmsAChangeThatIsNotCommitted(t *testing.T) {
 	testenv.Long(t)
-	bodies := map[string]string{"/v1/txn": `{"then":[{"put":"k","value":"v"}]}`}
+	bodies := map[string]string{"/v1/txn": `{"then":[{"put":"k","value":"v"}]}`, batchPath: `{"puts":[{"key":"k","base64":""}]}`}
 	for _, route := range startOne(t, nil).server.routeNames {
 		method, path, _ := strings.Cut(route, " ")
 		if method == "GET" || path == "/__pyraft/snapshot" || path == "/__pyraft/leader" { // these commit nothing
@@ -29,7 +29,9 @@ func TestNoRouteConfirmsAChangeThatIsNotCommitted(t *testing.T) {
 			network.Unlock()
 			target := strings.NewReplacer("{key}", "there", "{address}", address).Replace(path) + "?timeout=200ms"
 			for try := range 3 {
-				if r := do(t, members[0], method, target, bodies[path]); r.code < 300 && r.code != 202 {
+				r := do(t, members[0], method, target, bodies[path])
+				isRefusedInside := r.code == 207 && !strings.Contains(r.body, `"status":200`)
+				if r.code < 300 && r.code != 202 && !isRefusedInside {
 					t.Errorf("try %d got status %d although nothing can be committed: %s", try+1, r.code, r.body)
 				}
 			}

@@ -71,7 +71,7 @@ type watchSet struct {
 	mu      sync.Mutex
 	watches map[uint64]*streamedWatch
 	due     []*streamedWatch // may have something to send
-	sealed  bool         // the stream takes no further watch
+	sealed  bool             // the stream takes no further watch
 }
 
 // streamName identifies a shared stream. It includes the name of the token, so that no application can reach the stream of another one.

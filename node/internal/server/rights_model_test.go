@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"raftlab/internal/testenv"
+	"raftlab/node/internal/putbatch"
 	"raftlab/node/transport"
 )
 
@@ -174,7 +175,7 @@ func (m *rightsModel) deletePrefix(prefix string) (deleted int) {
 // rules returns a function that draws a request, for each route. A new route needs one.
 func (m *rightsModel) rules() map[string]func() *modelRequest {
 	rules := map[string]func() *modelRequest{
-		"GET /v1/kv": m.list, "DELETE /v1/kv": m.deleteTree, "GET /v1/watch": m.watch, "POST /v1/txn": m.txn,
+		"GET /v1/kv": m.list, "DELETE /v1/kv": m.deleteTree, "GET /v1/watch": m.watch, "POST /v1/txn": m.txn, "POST /v1/batch": m.batch,
 	}
 	for _, route := range []string{
 		"GET /{key}", "PUT /{key}", "DELETE /{key}", "GET /v1/kv/{key}", "PUT /v1/kv/{key}", "DELETE /v1/kv/{key}", "POST /v1/renew/{key}",
@@ -236,6 +237,21 @@ func (m *rightsModel) useKey(route string) *modelRequest {
 			m.data[key] = r.body
 			return 200, ""
 		}
+	}
+	return r
+}
+
+// batch has one write, whose right decides only its own result.
+func (m *rightsModel) batch() *modelRequest {
+	key := m.key()
+	value := m.valueFor(key)
+	r := &modelRequest{method: "POST", target: batchPath, body: string(jsonLine(putbatch.Request{Puts: []putbatch.Put{{Key: key, Value: []byte(value)}}}))}
+	r.execute = func() (int, string) {
+		if !m.caller.mayUse(key, true) {
+			return 207, ""
+		}
+		m.data[key] = value
+		return 200, ""
 	}
 	return r
 }
@@ -482,7 +498,7 @@ func (m *rightsModel) checkSecrets(r *modelRequest, got reply) error {
 		}
 	}
 
-	named := fmt.Sprint(r.reads, r.writes)
+	named := fmt.Sprint(r.reads, r.writes, r.body)
 	for key := range m.data {
 		mark := keyMark.FindString(key)
 		isSecret := mark != "" && !m.caller.mayUse(key, false) && !strings.Contains(named, mark)

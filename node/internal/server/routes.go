@@ -22,7 +22,8 @@ var actionsOfRoutes = map[string]action{
 	"GET /{key}": nameKeys, "PUT /{key}": nameKeys, "DELETE /{key}": nameKeys,
 	"GET /v1/kv/{key}": nameKeys, "PUT /v1/kv/{key}": nameKeys, "DELETE /v1/kv/{key}": nameKeys, "POST /v1/renew/{key}": nameKeys,
 	"GET /v1/kv": nameKeys, "DELETE /v1/kv": nameKeys, "GET /v1/watch": nameKeys, "DELETE /v1/watch": nameKeys, "POST /v1/txn": nameKeys,
-	"GET /metrics": readMetrics,
+	"POST /v1/batch": nameKeys,
+	"GET /metrics":   readMetrics,
 }
 
 // handle registers a route. `route` is its name in the metrics and in API.md.
@@ -179,6 +180,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)
 	register(http.MethodDelete, watchPath, watchPath, s.keys.endWatches)
 	register(http.MethodPost, txnPath, txnPath, s.keys.transact)
+	register(http.MethodPost, batchPath, batchPath, s.serveBatch)
 	register(http.MethodPost, "/__pyraft/snapshot", "/__pyraft/snapshot", s.admin.takeSnapshot)
 	register(http.MethodPost, "/__pyraft/leader", "/__pyraft/leader", s.admin.transfer)
 

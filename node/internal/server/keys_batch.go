@@ -1,0 +1,140 @@
+package server
+
+import (
+	"bytes"
+	"encoding/json/v2"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/node/internal/putbatch"
+)
+
+const (
+	batchPath = "/v1/batch"
+	// A batch is for small values, so it needs no reservation of memory.
+	batchBytesMax = largeValue - 1
+	batchPutsMax  = 128
+)
+
+// serveBatch serves POST /v1/batch. Each PUT passes the router like a request of its own, and so has its own rights, limits, idempotency key
+// and log entry.
+func (s *Server) serveBatch(x *exchange) *failure {
+	puts, p, f := s.keys.readBatch(x)
+	if f != nil || x.code != 0 {
+		return f
+	}
+
+	replies := make([]batchedReply, len(puts))
+	var running sync.WaitGroup
+	for i := range puts {
+		running.Go(func() { s.servePut(x, p, &puts[i], &replies[i]) })
+	}
+	running.Wait()
+	x.writes = x.conn != nil
+
+	reply := putbatch.Reply{Results: make([]putbatch.Result, len(puts))}
+	status := http.StatusOK
+	var highest uint64
+	for i, r := range replies {
+		index, _ := strconv.ParseUint(r.header.Get("Raft-Index"), 10, 64) // zero if the write has not reached the log
+		highest = max(highest, index)
+		reply.Results[i] = putbatch.Result{Status: r.status, Error: r.failure}
+		if r.status == http.StatusOK {
+			reply.Results[i].Version = index
+		} else {
+			status = http.StatusMultiStatus
+		}
+	}
+
+	if highest > 0 {
+		x.setHeader("Raft-Index", strconv.FormatUint(highest, 10))
+	}
+	if leader := s.node.Status().LeaderAddress; leader != "" {
+		x.setHeader("Raft-Leader", leader)
+	}
+	s.json(x, status, reply)
+	return nil
+}
+
+// readBatch returns the PUTs of a batch, unless it has refused or redirected the request.
+func (k *keyHandler) readBatch(x *exchange) ([]putbatch.Put, parameters, *failure) {
+	p, f := parseParameters(x.r, "timeout", "redirect")
+	switch {
+	case f != nil:
+		return nil, p, f
+	case k.redirects(x, p):
+		return nil, p, k.sendToLeader(x, p)
+	case x.r.Header.Get("Idempotency-Key")+x.r.Header.Get("If-Match")+x.r.Header.Get("If-None-Match") != "":
+		return nil, p, refuse(http.StatusBadRequest, "bad_parameter", `a batch takes no Idempotency-Key or condition; put them in each write's "headers"`)
+	case !k.admit(x):
+		return nil, p, nil
+	}
+	defer k.release(x)
+
+	var body []byte
+	if x.r.ContentLength <= batchBytesMax {
+		body, f = k.awaitValue(x, p)
+	}
+	if f != nil {
+		return nil, p, f
+	}
+	if max(x.r.ContentLength, int64(len(body))) > batchBytesMax {
+		return nil, p, refuse(http.StatusRequestEntityTooLarge, "too_large", "a batch has at most %d bytes; split it, or write large values with PUT", batchBytesMax)
+	}
+
+	var request putbatch.Request
+	err := json.Unmarshal(withoutMark(body), &request, json.RejectUnknownMembers(true))
+	switch {
+	case err != nil:
+		return nil, p, refuse(http.StatusBadRequest, "bad_json", "the body is not a valid batch: %v", err)
+	case len(request.Puts) == 0 || len(request.Puts) > batchPutsMax:
+		return nil, p, refuse(http.StatusBadRequest, "bad_json", `"puts" has %d writes; it must have 1 to %d`, len(request.Puts), batchPutsMax)
+	case slices.ContainsFunc(request.Puts, func(put putbatch.Put) bool { return put.Value == nil }):
+		return nil, p, refuse(http.StatusBadRequest, "bad_json", `each write needs its value in "base64"`)
+	}
+	return request.Puts, p, nil
+}
+
+func (s *Server) servePut(whole *exchange, p parameters, put *putbatch.Put, reply *batchedReply) {
+	r := whole.r.WithContext(whole.r.Context())
+	r.Method = http.MethodPut
+	r.URL = &url.URL{Path: keysPrefix + put.Key, RawQuery: put.Query}
+	r.Body = io.NopCloser(bytes.NewReader(put.Value))
+	r.ContentLength = int64(len(put.Value))
+	r.Header = make(http.Header, len(put.Headers))
+	for name, value := range put.Headers {
+		r.Header.Add(name, value)
+	}
+	if p.timeout != requestTimeout {
+		r.URL.RawQuery = strings.TrimPrefix(put.Query+"&timeout="+p.timeout.String(), "&")
+	}
+
+	reply.header = http.Header{}
+	x := &exchange{ResponseWriter: reply, r: r, id: whole.id, route: "none", rights: whole.rights, conn: whole.conn}
+	defer s.finish(x, time.Now())
+	s.system.ServeHTTP(x, r)
+	x.writes = false // the client has no reply yet; see writeDeadline
+}
+
+// batchedReply takes the reply to one PUT of a batch.
+type batchedReply struct {
+	header  http.Header
+	status  int
+	failure []byte // the body of an error
+}
+
+func (r *batchedReply) Header() http.Header    { return r.header }
+func (r *batchedReply) WriteHeader(status int) { r.status = status }
+
+func (r *batchedReply) Write(b []byte) (int, error) {
+	if r.status >= http.StatusBadRequest {
+		r.failure = append(r.failure, b...)
+	}
+	return len(b), nil
+}
