@@ -133,27 +133,6 @@ func testRules(t *testing.T) {
 	wantArrival(t, own, peer, true)
 }
 
-func TestTheGuardOfTheHostAdmitsOnlyTheExemptAddresses(t *testing.T) {
-	if os.Getenv(inNamespace) == "" {
-		inOwnNamespace(t)
-		return
-	}
-	loopbackUp(t)
-	host, allowed, later := netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.3")
-	exempt := func(address netip.Addr) {
-		do(t, "cut", "--host", fmt.Sprintf(`{"bridges": ["lo"], "exempt": [%q]}`, address))
-	}
-
-	exempt(allowed)
-	wantArrival(t, allowed, host, true)
-	wantArrival(t, later, host, false)
-
-	exempt(later)
-	wantArrival(t, allowed, host, true)
-	wantArrival(t, later, host, true)
-	wantArrival(t, later.Next(), host, false)
-}
-
 func TestNftablesRulesDropIPv6Packets(t *testing.T) {
 	if os.Getenv(inNamespace) == "" {
 		inOwnNamespace(t)

@@ -21,7 +21,9 @@
 //	agent hold CONTAINER                stop the processes of a container until stdin ends; see runHold
 //	agent trace CONTAINER               make disk calls of the processes of a container fail or wait until stdin ends; see runTrace
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
-//	agent tap BRIDGE ...                show the TCP connections on bridges of the host to the lab until stdin ends; see runTap
+//	agent guard JSON                    keep the containers of a private copy inside it, and report their attempts; see runGuard
+//	agent tap                           show the TCP connections of a private copy to the lab until stdin ends; see runTap
+//	agent gate SERVICE PROGRAM ...      wait for the guard and the tap, and then become the program; see runGate
 //	agent memory                        print how often the container of process 1 has reached its memory limit
 //	agent ports                         print the TCP ports that accept connections from other hosts, as JSON
 //	agent connections                   print the TCP connections with other hosts, as JSON
@@ -125,11 +127,22 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 			return fmt.Errorf("clock: %w: %w", err, errUsage)
 		}
 		return runClock(args[0], by, untilSIGTERM(stdin), stdout)
-	case "tap":
-		if len(args) == 0 {
-			return fmt.Errorf("tap needs the names of bridges: %w", errUsage)
+	case "guard":
+		var config containers.Guard
+		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &config) != nil {
+			return fmt.Errorf("guard needs a description of the copy in JSON: %w", errUsage)
 		}
-		return runTap(args, untilSIGTERM(stdin), stdout)
+		if err := installGate(); err != nil {
+			return err
+		}
+		return runGuard(config, stdin, stdout)
+	case "tap":
+		return runTap(untilSIGTERM(stdin), stdout)
+	case "gate":
+		if len(args) < 2 {
+			return fmt.Errorf("gate needs a service and a program: %w", errUsage)
+		}
+		return runGate(args[0], args[1:])
 	case "greet":
 		if len(args) != 2 {
 			return fmt.Errorf("greet needs a port and a text: %w", errUsage)

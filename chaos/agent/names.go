@@ -25,24 +25,18 @@ type resolver struct {
 	nodes  [][]netip.Addr // the addresses of each node
 }
 
-// nameServerPort is the port from which name servers answer (RFC 1035, section 4.2).
-const nameServerPort = 53
-
 const udpHeader = 8
 
 // match selects UDP packets from name servers.
 func (r *resolver) match() []expr.Any {
-	return append(rules.Port(nameServerPort, rules.In), &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+	return append(rules.Port(rules.DNSPort, rules.In), &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}})
 }
 
 // parse returns the answer in a UDP packet, and where it begins. The result ok is false if the packet has no answer about the
 // selected names.
 func (r *resolver) parse(packet []byte) (m dnsmessage.Message, begins int, ok bool) {
-	udp := 40
-	if packet[0]>>4 == 4 {
-		udp = int(packet[0]&15) * 4
-	}
+	_, _, udp := addressFields(packet)
 	begins = udp + udpHeader
 	if len(packet) < begins || m.Unpack(packet[begins:]) != nil || !m.Response || len(m.Questions) == 0 {
 		return m, begins, false

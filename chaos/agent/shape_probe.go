@@ -45,7 +45,7 @@ func (s *shaper) probeChanges(conn *nftables.Conn, table string) error {
 
 	own := rules.Drop{Peer: netip.MustParseAddr("127.0.0.1"), Direction: rules.In}
 	err := addQueue(conn, table, s.Number, []rules.Drop{own}, func(rules.Drop) []expr.Any {
-		return matchMeta(expr.MetaKeyMARK, binary.NativeEndian.AppendUint32(nil, s.probeMark()))
+		return rules.MatchMeta(expr.MetaKeyMARK, binary.NativeEndian.AppendUint32(nil, s.probeMark()))
 	})
 	if err != nil {
 		return err

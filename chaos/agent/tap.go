@@ -6,62 +6,65 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 	"time"
 
 	"raftlab/internal/backend/tapwire"
 )
 
-// runTap shows the TCP connections between the ports of some bridges to the lab, and carries out its verdicts, until stdin ends. Both
-// speak the frames of package tapwire. The agent must run in the network namespace that has the bridges.
-func runTap(names []string, stdin io.Reader, stdout io.Writer) (err error) {
-	bridges, err := findBridges(names)
-	if err != nil {
-		return err
+// runTap shows the TCP connections between the containers whose gates call it to the lab, and carries out its verdicts, until stdin ends.
+// Both speak the frames of package tapwire.
+func runTap(stdin io.Reader, stdout io.Writer) error {
+	ended := make(chan error, 1)
+	end := func(err error) {
+		select {
+		case ended <- err:
+		default:
+		}
 	}
-	queue, err := openBridgeQueue(bridges)
-	if err != nil {
-		return err
-	}
-	defer queue.close()
-	removeTable, err := addTapTable(bridges, queue.number)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, removeTable()) }()
-
 	out := newOutbox()
+	network := newTappedNetwork(out, end)
+
+	own, err := os.Open(ownNamespace) // it shows at once what the kernel lacks
+	if err == nil {
+		err = network.admit(namespace{own})
+	}
+	if err != nil {
+		return err
+	}
+	gates, err := serveGates(tapSocket, func(_ arrival, n namespace) error {
+		err := network.admit(n)
+		if err != nil {
+			end(err)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer gates.Close()
 	out.put(tapwire.Frame{Kind: tapwire.Ready})
-	var mu sync.Mutex
-	t := newTracker(queue, out)
 
 	// The end of the process ends these goroutines, because nothing else interrupts a read of stdin or a write to stdout.
-	ended := make(chan error, 3)
-	go func() { ended <- out.writeTo(stdout) }()
-	go func() {
-		ended <- queue.receive(func(p queued) {
-			mu.Lock()
-			defer mu.Unlock()
-			t.take(p, time.Now())
-		})
-	}()
+	go func() { end(out.writeTo(stdout)) }()
 	go func() {
 		for frames := tapwire.NewReader(stdin); ; {
 			f, err := frames.Next()
 			if err != nil {
-				ended <- err
+				end(err)
 				return
 			}
-			mu.Lock()
-			t.obey(f)
-			mu.Unlock()
+			network.mu.Lock()
+			network.tracker.obey(f)
+			network.mu.Unlock()
 		}
 	}()
 	err = <-ended
 
-	mu.Lock()
-	defer mu.Unlock()
-	t.intercept(false)
+	network.mu.Lock()
+	defer network.mu.Unlock()
+	network.tracker.intercept(false)
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

@@ -71,12 +71,12 @@ func (b *bench) decide(id uint32, pass bool) {
 		panic("a packet has got two verdicts")
 	}
 	if pass {
-		b.inject(station{}, b.kernel[id])
+		b.inject(b.kernel[id])
 	}
 	delete(b.kernel, id)
 }
 
-func (b *bench) inject(_ station, packet []byte) {
+func (b *bench) inject(packet []byte) {
 	if s, _ := parseSegment(packet); s.ends()[1] == b.server {
 		b.delivered = append(b.delivered, s)
 	}

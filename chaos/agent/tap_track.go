@@ -16,7 +16,7 @@ import (
 //
 // A packet stays in the queue of the kernel only while it waits for its verdict. The tracker keeps the bytes that the lab holds, and sends
 // them itself later. The kernel would drop a queued packet when its sender is killed (nfqnl_dev_drop), and when any program removes a hook
-// from the namespace, as the tap of another project does (nf_queue_nf_hook_drop).
+// from the namespace, as the heal of a partition does (nf_queue_nf_hook_drop).
 type tracker struct {
 	network tapNetwork
 	lab     tapLab
@@ -32,26 +32,12 @@ type tracker struct {
 
 type tapNetwork interface {
 	decide(id uint32, pass bool)
-	inject(to station, packet []byte)
+	inject(packet []byte)
 }
 
 type tapLab interface {
 	put(tapwire.Frame)
 	busy() bool
-}
-
-// queued is a packet in the queue of the kernel.
-type queued struct {
-	id      uint32
-	sender  station
-	bridged bool // the kernel has named both the bridge and its port
-	packet  []byte
-}
-
-// station is where a container is on a bridge.
-type station struct {
-	bridge int // index of the device
-	mac    [6]byte
 }
 
 // flow is one direction of a connection.
@@ -62,7 +48,6 @@ type flow struct {
 	back       *flow // the other direction
 
 	// The sender has told these with its packets.
-	sender       station
 	last         time.Time
 	acknowledged uint32
 	window       uint16
@@ -130,7 +115,6 @@ func (t *tracker) take(p queued, now time.Time) {
 		return
 	}
 
-	f.sender = p.sender
 	f.last = now
 	if f.broken != nil {
 		t.network.decide(p.id, false)

@@ -114,7 +114,7 @@ func (t *tracker) forge(f *flow, sequence uint32, flags byte, data []byte) {
 		if size > 0 && size == len(data) {
 			flags |= psh
 		}
-		t.network.inject(f.back.sender, forged{from: f.from, to: f.to, sequence: sequence, acknowledged: f.acknowledged, flags: flags,
+		t.network.inject(forged{from: f.from, to: f.to, sequence: sequence, acknowledged: f.acknowledged, flags: flags,
 			window: f.window, data: data[:size]}.packet())
 
 		sequence += uint32(size)
@@ -184,7 +184,7 @@ func (t *tracker) answerBroken(f *flow, s segment) {
 	}
 	proxy := f.back
 	if proxy.broken.reset {
-		t.network.inject(f.sender, s.refusal())
+		t.network.inject(s.refusal())
 		return
 	}
 
@@ -206,6 +206,6 @@ func (t *tracker) answerBroken(f *flow, s segment) {
 		t.forge(proxy, f.acknowledgedBy(s), ack, nil)
 	}
 	if writes { // right after a FIN, Linux also takes a reset with the sequence number of this FIN (tcp_reset_check)
-		t.network.inject(f.sender, s.refusal())
+		t.network.inject(s.refusal())
 	}
 }

@@ -159,34 +159,8 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	}
 
 	s.system = p.open("", "")
-	if _, isRaftd := s.system.(control.Guarantor); !isRaftd { // a wrapper would hide its guarantees
-		s.system = &guarded{System: s.system}
-	}
 	s.backend = backend
 	s.startTimeout = adoptTimeout + ready
-	return nil
-}
-
-// guarded is a system whose run gets no verdict if its private copy has tried to reach the host.
-type guarded struct {
-	harness.System
-	checkHost func() error // nil until the project has started
-}
-
-func (g *guarded) Unwrap() harness.System       { return g.System }
-func (g *guarded) WatchHost(check func() error) { g.checkHost = check }
-func (g *guarded) Close()                       { closeSystem(g.System) }
-
-// Err ignores a guard that cannot be asked: it has still blocked, and the run reports a broken Docker daemon by itself.
-func (g *guarded) Err() error {
-	if g.checkHost != nil {
-		if err := g.checkHost(); errors.Is(err, control.ErrOption) {
-			return err
-		}
-	}
-	if inner, ok := harness.Capability[interface{ Err() error }](g.System); ok {
-		return inner.Err()
-	}
 	return nil
 }
 

@@ -64,8 +64,11 @@ func (p *Plan) Copy(ctx context.Context) (CopyPlan, error) {
 
 // planContainers sets p.copied for an application in containers, with the code that starts its copy.
 func (p *Plan) planContainers(ctx context.Context) error {
-	if p.copied != nil || !p.Application() || p.Virtual() {
+	if p.copied != nil || p.Virtual() {
 		return nil
+	}
+	if !p.Application() {
+		return p.checkHostAccess()
 	}
 	if p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
 		if _, unreadable := readProject(p.composeOptions()); unreadable != nil {
@@ -80,6 +83,21 @@ func (p *Plan) planContainers(ctx context.Context) error {
 		return err
 	}
 	p.copied = &plan
+	return nil
+}
+
+// checkHostAccess lets a dry run of a cluster refuse what its private copy would refuse. The run reports an unreadable project.
+func (p *Plan) checkHostAccess() error {
+	if p.Compose == "" || p.Project != "" {
+		return nil
+	}
+	project, unreadable := readProject(p.composeOptions())
+	if unreadable != nil {
+		return nil
+	}
+	if _, err := projectcopy.ReadHostAccess(project); err != nil {
+		return usage("%w", err)
+	}
 	return nil
 }
 

@@ -45,6 +45,13 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			}
 		}
 	}
+	if err := p.confinement.end(ctx); err != nil {
+		failed = err
+		r.Interrupted = false
+		if errors.Is(err, control.ErrOption) {
+			r.Obstacle = verdict.WrongDescription
+		}
+	}
 	exact, isExact := p.Cluster.(control.Exact)
 	isBroken := isExact && exact.Broken() != nil
 	if isBroken {

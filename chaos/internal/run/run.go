@@ -69,6 +69,7 @@ type run struct {
 	pace        *pace
 	tracker     pending.Tracker
 	functions   functionTracker
+	confinement confinement
 	undecided   context.Context // see untilDecided; nil if the run does not end early
 	subject     subject
 	healthy     []string // the services beside a cluster that passed a health check before the faults
@@ -89,6 +90,7 @@ func (p *run) startSystem(ctx context.Context) (err error) {
 		}
 	}
 
+	p.confinement.watch(ctx, p.Cluster)
 	p.active.started = map[string]time.Time{}
 	err = p.subject.start(ctx, system)
 	p.pace.firstStart = system.unreadyFor()

@@ -122,6 +122,9 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 		p.subject = own
 	}
 
+	ctx, p.confinement.abort = context.WithCancelCause(ctx)
+	defer p.confinement.abort(nil)
+
 	err := p.startSystem(ctx)
 	if err == nil {
 		err = p.startLoad(ctx)

@@ -107,15 +107,15 @@ type Cluster struct {
 	ready   bool // Start has succeeded, so faults may be in force
 	seeded  bool // the copy began with files of the user to which it can write
 	command command
+	up      []string // the arguments of `command` that start a private copy
 	spares  spares
 	private *scratch.Dir // has the compose files that the lab writes
 	paths   projectcopy.Paths
 	limits  []string    // how this copy differs from the project
 	moved   atomic.Bool // a node has got another address
 
-	listener containers.Listener         // the system, if it wants to see the connections of the copy of an application
-	closeTap func(context.Context) error // nil without a tap
-	blocked  func(context.Context) error // asks the guard of the host; nil without one
+	listener containers.Listener // the system, if it wants to see the connections of the copy of an application
+	guard    *guard              // nil unless a service of a private copy has a gate
 }
 
 var (
@@ -154,15 +154,24 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 
 	nodes := docker.Adoption{Project: c.project, Services: o.Nodes, Port: o.Port, Ports: o.Ports, RunID: o.RunID, AgentImage: o.AgentImage}
 	nodes.Raftd = o.Raftd
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	var err error
 	if c.started {
-		err = c.startProject(ctx, o, &nodes, tell)
+		err = c.createProject(ctx, o, nodes, tell)
 	} else if len(o.Spares) > 0 {
 		return nil, errSparesOfCopy
 	} else if o.Disks {
 		return nil, errRuns(c.project)
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
+	}
+
+	if c.started && err == nil {
+		defer control.AbortIfBlocked(ctx, c, abort)()
+		tell(fixed("starting the containers and waiting for their depends_on conditions"))
+		c.ran = true
+		_, err = c.command.run(ctx, c.up...)
 	}
 
 	if s, ok := harness.Capability[surveyor](system); ok && err == nil {
@@ -187,15 +196,12 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		err = cmp.Or(c.BeginLogs(ctx), docker.Record(ctx, nodes))
 	}
 	if err != nil {
-		if blocked := c.checkHost(ctx); errors.Is(blocked, control.ErrOption) { // the likely cause
+		if blocked := c.Blocked(ctx); errors.Is(blocked, control.ErrOption) { // the likely cause
 			err = blocked
 		}
 		return nil, errors.Join(err, c.keepLogs(ctx, o), c.Close(ctx))
 	}
 
-	if watcher, ok := harness.Capability[hostWatcher](system); ok {
-		watcher.WatchHost(func() error { return c.checkHost(ctx) })
-	}
 	c.ready = true
 	return c, nil
 }
@@ -236,9 +242,9 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 	return errors.Join(control.CollectLogs(ctx, o.Run, &Cluster{Containers: all}), all.Detach())
 }
 
-// startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
+// createProject creates a new copy of the project, which the command c.up starts. It returns an error if a node is not in the file, or if
 // the copy could change the user's data.
-func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Adoption, tell func(describe)) error {
+func (c *Cluster) createProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
 	private, err := c.makePrivate(ctx, o)
 	if err != nil {
 		return err
@@ -247,7 +253,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Ado
 	if _, err := nodes.Select(config.names()); err != nil {
 		return err
 	}
-	if err := docker.Record(ctx, *nodes); err != nil {
+	if err := docker.Record(ctx, nodes); err != nil {
 		return err
 	}
 
@@ -275,72 +281,48 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes *docker.Ado
 	}
 
 	tell(fixed("pulling the images and creating the containers"))
-	up := []string{"--project-name", c.project, "up"}
-	if err := c.create(ctx, config); poolsExhausted(err) {
-		return errNoSubnet
-	} else if err != nil && o.Application { // only a subnet of the user's project can be in the way
-		if err := c.createElsewhere(ctx, config, err); err != nil {
-			return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
-		}
-	} else if err != nil {
-		if subnetTaken(err) { // the client of a cluster may know the addresses of the nodes, so they cannot move
-			err = subnetInUse(err)
-		}
-		return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
+	gates := private.gates(c.hasTap())
+	err = c.createCopy(ctx, config, gates)
+	if err == nil && !o.Application {
+		err = c.publishPorts(ctx, config, nodes)
 	}
-
-	if !o.Application {
-		err = c.publishPorts(ctx, config, *nodes)
-		if err != nil {
-			return errors.Join(err, c.awaitCreations(ctx, config, *nodes))
-		}
+	if err != nil {
+		return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 	}
 
 	if len(private.copies) > 0 {
 		tell(fixed("copying the writable bind mounts"))
-		if err := docker.FillVolumes(ctx, *nodes, private.copies); err != nil {
+		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
 			return err
 		}
 	}
 	if o.Disks {
 		tell(fixed("moving the nodes' volumes to simulated disks"))
-		if err := docker.PutOnDisks(ctx, *nodes); err != nil {
+		if err := docker.PutOnDisks(ctx, nodes); err != nil {
 			return err
 		}
 	}
 
-	fixesAddresses := o.Application || private.exemptsServices()
-	if fixesAddresses {
+	if o.Application {
 		tell(fixed("assigning the container addresses"))
-		if err := c.settle(ctx, private.project); errors.Is(err, harness.ErrUnsupported) && !o.Application {
-			return private.refuseUnguarded()
-		} else if err != nil {
+		if err := c.settle(ctx, private.project); err != nil {
 			return err
 		}
 	}
-	if o.Disks || fixesAddresses {
-		up = append(up, "--no-recreate")
-	}
 
-	if o.Application && c.listener != nil { // after settle, which creates the networks again
-		tell(fixed("starting to monitor the connections between containers"))
-		if c.closeTap, err = docker.StartTap(ctx, *nodes, c.listener); err != nil {
-			c.listener.Tapped(nil, err)
-		}
+	c.up = []string{"--project-name", c.project, "up", "--detach"}
+	if o.Disks || o.Application {
+		c.up = append(c.up, "--no-recreate")
 	}
-
-	if err := c.guardHost(ctx, private, nodes); err != nil {
-		return err
-	}
-
-	c.ran = true
-	tell(fixed("starting the containers and waiting for their depends_on conditions"))
-	up = append(up, "--detach")
 	if len(o.Spares) > 0 {
-		up = append(up, slices.DeleteFunc(config.names(), o.isSpare)...)
+		c.up = append(c.up, slices.DeleteFunc(config.names(), o.isSpare)...)
 	}
-	_, err = c.command.run(ctx, up...)
-	return err
+
+	if len(gates) == 0 {
+		return nil
+	}
+	tell(fixed("starting the guard of the copy"))
+	return c.startGuard(ctx, private, nodes) // after settle, which creates the networks again
 }
 
 // Attach returns a Cluster for the named project, without waiting until its nodes are ready. The nodes are the containers that run
@@ -436,8 +418,8 @@ func (c *Cluster) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	var errs []error
-	if c.closeTap != nil {
-		errs = append(errs, c.closeTap(ctx))
+	if c.guard != nil {
+		errs = append(errs, c.guard.Close(ctx))
 	}
 	if c.Containers != nil {
 		if c.ready && !c.started {

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,37 @@ import (
 
 	"raftlab/harness/cluster/docker"
 )
+
+// createCopy creates the containers of a copy with their gates. If an image is missing, it creates them twice, because no other command
+// pulls and builds just what `up` would.
+func (c *Cluster) createCopy(ctx context.Context, project resolved, gates map[string][]string) error {
+	err := c.addGates(ctx, gates)
+	lacksImage := errors.As(err, new(docker.ImageMissing))
+	if err != nil && !lacksImage {
+		return err
+	}
+	if err := c.createInFreeSubnets(ctx, project); err != nil || !lacksImage {
+		return err
+	}
+
+	if err := c.addGates(ctx, gates); err != nil {
+		return err
+	}
+	return c.create(ctx, project)
+}
+
+func (c *Cluster) createInFreeSubnets(ctx context.Context, project resolved) error {
+	err := c.create(ctx, project)
+	switch {
+	case poolsExhausted(err):
+		return errNoSubnet
+	case !subnetTaken(err):
+		return err
+	case c.options.Application:
+		return c.createElsewhere(ctx, project, err)
+	}
+	return subnetInUse(err) // the client of a cluster may know the addresses of the nodes, so they cannot move
+}
 
 // create creates the containers of the project without starting them.
 //
@@ -71,15 +103,10 @@ func (c *Cluster) awaitCreations(ctx context.Context, project resolved, nodes do
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 
-	separator := "-"
-	if c.command.old != "" {
-		separator = "_"
-	}
-
 	var names []string
 	for _, service := range project.Services {
 		for i := range service.GetScale() {
-			names = append(names, strings.Join([]string{c.project, service.Name, strconv.Itoa(i + 1)}, separator))
+			names = append(names, strings.Join([]string{c.project, service.Name, strconv.Itoa(i + 1)}, c.command.separator()))
 		}
 	}
 	return docker.ClaimNames(ctx, nodes, names)

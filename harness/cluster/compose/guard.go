@@ -1,58 +1,149 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
-	"raftlab/harness"
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 )
 
-// hostWatcher is a system that ends its run if the copy has tried to reach the host. It must call `check` before Close.
-type hostWatcher interface{ WatchHost(check func() error) }
+// This file keeps a private copy from reaching anything outside itself, however it learns the address.
 
-// exemptsServices reports whether the guard lets some services pass. It tells them from the others by their addresses, which must
-// therefore be fixed before they start.
-func (p *privateCopy) exemptsServices() bool {
-	return len(projectcopy.AllowedServices(p.project)) > 0 && projectcopy.NeedsGuard(p.project, p.Services)
+const gateVolume = "raftlab-gate"
+
+// guard is the docker.Guard of a copy, with what turns its reports into errors.
+type guard struct {
+	*docker.Guard
+	access projectcopy.HostAccess
+	misled sync.Map // has each address that a dns fault has put into an answer
 }
 
-func (p *privateCopy) refuseUnguarded() error {
-	return fmt.Errorf("compose: %w: %w", control.ErrOption, projectcopy.RefuseUnguarded(p.project, p.Services))
-}
+var _ control.Confined = (*Cluster)(nil)
 
-// guardHost blocks the copy's connections to the host, however it learns the address. It must precede the start of the first container.
-func (c *Cluster) guardHost(ctx context.Context, p *privateCopy, nodes *docker.Adoption) error {
-	if !projectcopy.NeedsGuard(p.project, p.Services) {
-		return nil
-	}
-
-	blocked, err := docker.GuardHost(ctx, nodes, projectcopy.HostGuard(p.project, p.keepsPorts()), projectcopy.AllowedServices(p.project))
-	if errors.Is(err, harness.ErrUnsupported) {
-		return p.refuseUnguarded()
-	} else if err != nil {
-		return fmt.Errorf("compose: block the copy's connections to your machine: %w", err)
-	}
-
-	c.blocked = func(ctx context.Context) error {
-		destinations, err := blocked(ctx)
-		if refusal := projectcopy.RefuseBlocked(p.project, destinations); refusal != nil {
-			return fmt.Errorf("compose: %w: %w", control.ErrOption, refusal)
+// gates returns the words that precede the command of each service that the guard or the tap must know.
+func (p *privateCopy) gates(hasTap bool) map[string][]string {
+	gates := map[string][]string{}
+	for _, service := range p.Services {
+		if name, isGuarded := p.access.GuardedAs(service); isGuarded {
+			gates[service] = containers.Gate(name)
+		} else if hasTap {
+			gates[service] = containers.Gate(containers.GateOpen)
 		}
+	}
+	return gates
+}
+
+// addGates adds a compose file to c.command in which each service begins with its gate. The error is docker.ImageMissing if Compose must
+// first pull or build an image, which has the rest of the command.
+func (c *Cluster) addGates(ctx context.Context, gates map[string][]string) error {
+	copied, err := c.loadCopy(ctx)
+	if err != nil || len(gates) == 0 {
 		return err
+	}
+
+	services := object{}
+	for name, gate := range gates {
+		config := copied.Services[name]
+		image, err := docker.FindImage(ctx, cmp.Or(config.Image, c.project+c.command.separator()+name))
+		if err != nil {
+			return err
+		}
+		services[name] = gated(config, image, gate)
+	}
+
+	text, err := yaml.Marshal(object{"services": services, "volumes": object{gateVolume: object{}}})
+	if err != nil {
+		return err
+	}
+	return c.addOverride("gates.yaml", text)
+}
+
+// gated returns the fields that put a gate before the command of a service. It combines the service and its image as the daemon does
+// (merge in daemon/commit.go of Moby).
+func gated(config types.ServiceConfig, image docker.Image, gate []string) object {
+	entrypoint := config.Entrypoint
+	command := config.Command
+	if len(entrypoint) == 0 && len(command) == 0 {
+		command = image.Cmd
+	}
+	if entrypoint == nil {
+		entrypoint = image.EntryPoint
+	}
+	if slices.Equal(entrypoint, []string{""}) {
+		entrypoint = nil
+	}
+
+	literals := func(words []string) (escaped []string) {
+		for _, word := range words {
+			escaped = append(escaped, literal(word))
+		}
+		return escaped
+	}
+	return object{
+		"entrypoint": literals(slices.Concat(gate, entrypoint)),
+		"command":    literals(command),
+		"volumes":    []object{{"type": types.VolumeTypeVolume, "source": gateVolume, "target": containers.GateDir, "read_only": true}},
+	}
+}
+
+// startGuard must follow the last change of the networks, and precede the start of the first container.
+func (c *Cluster) startGuard(ctx context.Context, p *privateCopy, nodes docker.Adoption) error {
+	started, err := docker.StartGuard(ctx, nodes, c.project+"_"+gateVolume, projectcopy.Guard(p.project, p.keepsPorts()))
+	if err != nil {
+		return fmt.Errorf("compose: guard the copy: %w", err)
+	}
+	c.guard = &guard{Guard: started, access: p.access}
+
+	if c.hasTap() {
+		if err := started.StartTap(ctx, c.listener); err != nil {
+			c.listener.Tapped(nil, err)
+		}
 	}
 	return nil
 }
 
-// checkHost returns an error that wraps control.ErrOption if the guard has blocked a connection. It ignores the deadline of its context.
-func (c *Cluster) checkHost(ctx context.Context) error {
-	if c.blocked == nil {
+func (c *Cluster) hasTap() bool { return c.options.Application && c.listener != nil }
+
+// Blocked implements control.Confined.
+func (c *Cluster) Blocked(ctx context.Context) error {
+	if c.guard == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	return c.blocked(ctx)
+	report, err := c.guard.Report(ctx)
+	if err != nil {
+		return fmt.Errorf("compose: the guard of the copy doesn't answer: %w", err)
+	}
+
+	isLabsFault := func(b containers.Blocked) bool {
+		_, misled := c.guard.misled.Load(b.Host)
+		return misled
+	}
+	refusal := c.guard.access.RefuseBlocked(slices.DeleteFunc(report.Blocked, isLabsFault))
+	if report.Failure != "" {
+		refusal = errors.Join(refusal, c.guard.access.RefuseUnguarded(report.Failure))
+	}
+	if refusal != nil {
+		return fmt.Errorf("compose: %w: %w", control.ErrOption, refusal)
+	}
+	return nil
+}
+
+// Shape notes the address in a wrong DNS answer. The guard blocks it like any other, but the node is not to blame.
+func (c *Cluster) Shape(ctx context.Context, links []control.Link, shape control.Shape) (control.Shaping, error) {
+	if c.guard != nil {
+		c.guard.misled.Store(shape.Answer, true)
+	}
+	return c.Containers.Shape(ctx, links, shape)
 }

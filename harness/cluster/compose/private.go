@@ -38,6 +38,7 @@ type privateCopy struct {
 
 	// The method `decide` sets these.
 	projectcopy.Plan
+	access  projectcopy.HostAccess
 	volumes map[string]string // by the directory that each replaces
 	files   map[string]string // the names of copies in dir, by their originals
 	copies  []containers.Copy
@@ -103,7 +104,7 @@ func PlanCopy(ctx context.Context, o Options, out string) (projectcopy.Plan, err
 func (p *privateCopy) decide() (err error) {
 	p.project, p.LeftOut, err = projectcopy.WithoutTools(p.project, p.isNode)
 	if err == nil {
-		err = projectcopy.RefuseHostAccess(p.project, p.keepsPorts())
+		p.access, err = projectcopy.ReadHostAccess(p.project)
 	}
 	if err != nil {
 		return fmt.Errorf("compose: %w: %w", control.ErrOption, err)

@@ -409,30 +409,3 @@ volumes: {seed: {external: true}, nas: {driver_opts: {type: nfs, device: ":/b"}}
 		t.Errorf("the limits are %q (error %v), want one for nas and one for seed", p.Limits, err)
 	}
 }
-
-func TestTheNamesOfTheHostLeadNowhereInACopy(t *testing.T) {
-	t.Parallel()
-	const project = `
-services:
-  api: {image: api, extra_hosts: ["old:10.1.2.3"]}
-  sidecar: {image: sidecar, network_mode: "service:api"}
-  worker: {image: worker, extra_hosts: ["host.docker.internal:host-gateway"]}
-x-raftlab: {host-access: worker}
-`
-	dir := t.TempDir()
-	p := &privateCopy{project: load(t, filepath.Join(dir, "compose.yaml"), project), name: "copy", dir: dir}
-	text, err := p.fileFor(project)
-	if err != nil {
-		t.Fatal(err)
-	}
-	copied := load(t, filepath.Join(dir, "copy.yaml"), string(text))
-
-	for name, want := range map[string]string{"api": "127.0.0.1", "sidecar": "", "worker": "host-gateway"} {
-		if got := strings.Join(copied.Services[name].ExtraHosts["host.docker.internal"], " "); got != want {
-			t.Errorf("in %s, host.docker.internal is %q, want %q", name, got, want)
-		}
-	}
-	if len(copied.Services["api"].ExtraHosts["old"]) != 1 {
-		t.Errorf("api has lost its own entry:\n%s", text)
-	}
-}

@@ -34,6 +34,14 @@ type command struct {
 	source composefile.Source
 }
 
+// separator joins the parts of the names that Compose gives to containers and images.
+func (c command) separator() string {
+	if c.old != "" {
+		return "_"
+	}
+	return "-"
+}
+
 // installed has the command that findCommand has found for each value of PATH. Each call of docker-compose 1 starts Python.
 var installed sync.Map
 

@@ -93,7 +93,6 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	dropRights(s, config)
 	p.joinCopies(s, config)
 	p.rewriteNetworks(s, config)
-	p.hideHost(s, config)
 
 	labels := object{}
 	for name, value := range config.Labels {
@@ -175,20 +174,6 @@ func (p *privateCopy) rewriteNetworks(s object, config types.ServiceConfig) {
 		}
 		inner(inner(s, "networks"), name)["aliases"] = slices.Compact(slices.Sorted(slices.Values(aliases)))
 	}
-}
-
-// hideHost lets the names of the host lead to the container itself. A service in the network of another one shares its /etc/hosts.
-func (p *privateCopy) hideHost(s object, config types.ServiceConfig) {
-	if p.keepsPorts() || strings.Contains(config.NetworkMode, ":") {
-		return
-	}
-
-	lines := config.ExtraHosts.AsList(":")
-	for _, name := range projectcopy.HiddenHosts(p.project, config) {
-		lines = append(lines, name+":127.0.0.1")
-	}
-	slices.Sort(lines)
-	s["extra_hosts"] = lines
 }
 
 // namespaces returns the fields with which a service can join a namespace of the machine or of another container.

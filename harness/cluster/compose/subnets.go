@@ -50,12 +50,8 @@ func subnetInUse(failed error) error {
 		"keeps its named volumes: %w", control.ErrOption, failed)
 }
 
-// createElsewhere creates the copy of an application with other subnets, if its own ones were the reason why create has `failed`.
+// createElsewhere creates the copy of an application with other subnets, after create has `failed` because its own ones are taken.
 func (c *Cluster) createElsewhere(ctx context.Context, project resolved, failed error) error {
-	if !subnetTaken(failed) {
-		return failed
-	}
-
 	file := c.command.source.Files[0]
 	subnets := fixedSubnets(project.Project)
 	text, err := os.ReadFile(file)

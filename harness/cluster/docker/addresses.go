@@ -213,7 +213,7 @@ func (in *inside) Displace(ctx context.Context, name string) error {
 			return fmt.Errorf("docker: give %s another address: %w", name, late(err))
 		}
 	}
-	return in.c.guard.exempt(ctx, found.Config.Labels[composeService])
+	return nil
 }
 
 func (c *Containers) move(ctx context.Context, found container.InspectResponse, net string, settings *network.EndpointSettings) error {

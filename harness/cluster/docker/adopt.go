@@ -65,7 +65,6 @@ type Adoption struct {
 	Portless bool
 	// If partial is true, an element of Services may match no container.
 	partial bool
-	guard   *hostGuard // see GuardHost
 }
 
 // ErrNoContainers means that a compose project does not exist.
@@ -81,7 +80,6 @@ func Adopt(ctx context.Context, a Adoption) (*Containers, error) {
 	c := &Containers{}
 	c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
 	c.project = a.Project
-	c.guard = a.guard
 	c.borrowed = a.Project != ProjectName(a.RunID)
 	if a.Lasting {
 		c.owner = ""

@@ -21,6 +21,7 @@ import (
 type twin struct {
 	engine *engine
 	id     string
+	gate   []string // of the service, so that the twin has its access
 }
 
 func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (containers.Twin, error) {
@@ -46,13 +47,11 @@ func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (c
 	if err == nil {
 		_, err = c.engine.api.ContainerStart(ctx, id, client.ContainerStartOptions{})
 	}
-	if err == nil {
-		err = c.guard.exempt(ctx, found.Config.Labels[composeService])
-	}
 	if err != nil {
 		return nil, fmt.Errorf("docker: start a container beside %s: %w", name, late(err))
 	}
-	return twin{c.engine, id}, nil
+	_, gate, _ := commandOf(found)
+	return twin{c.engine, id, gate}, nil
 }
 
 // createTwin gives the twin an address of its own. In the network namespace of the service, it would lose its network with each restart.
@@ -71,13 +70,11 @@ func (in *inside) createTwin(ctx context.Context, name string, found container.I
 		networks = []string{"none"}
 	}
 
-	labels := twinLabels(c)
-	labels[labelBeside] = found.Config.Labels[composeService]
 	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name: c.objectName(fmt.Sprintf("%s-load-%d", name, in.twins.Add(1))),
 		Config: &container.Config{Image: found.Image, Env: found.Config.Env, User: found.Config.User, WorkingDir: found.Config.WorkingDir,
 			Entrypoint: []string{defaultAgentPath}, Cmd: []string{"wait"}, StopSignal: "SIGKILL",
-			Labels: labels, Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
+			Labels: twinLabels(c), Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(networks[0]), VolumesFrom: []string{found.ID},
 			ExtraHosts: connected.HostConfig.ExtraHosts, DNS: connected.HostConfig.DNS, DNSSearch: connected.HostConfig.DNSSearch},
 	})
@@ -99,7 +96,8 @@ func twinLabels(c *Containers) map[string]string {
 }
 
 func (t twin) Open(ctx context.Context) (containers.Shell, error) {
-	session, err := t.engine.converseAs(ctx, "", t.id, defaultAgentPath, "execute")
+	argv := slices.Concat(t.gate, []string{defaultAgentPath, "execute"})
+	session, err := t.engine.converseAs(ctx, "", t.id, argv[0], argv[1:]...)
 	if err != nil {
 		return nil, late(err)
 	}

@@ -58,7 +58,6 @@ type Containers struct {
 	bystanders map[string]control.Bystander
 	disks      disks
 	agentFile  agentFile
-	guard      *hostGuard // nil without one
 
 	mu    sync.RWMutex
 	known map[string]*node // by name, including dropped nodes and services

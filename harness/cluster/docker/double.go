@@ -39,9 +39,6 @@ func (in *inside) Double(ctx context.Context, name string) (containers.Double, e
 	if err == nil {
 		double.Addresses, err = c.connectDouble(ctx, id, found)
 	}
-	if err == nil {
-		err = c.guard.exempt(ctx, found.Config.Labels[composeService])
-	}
 	if err != nil {
 		return double, fmt.Errorf("docker: create a second container of %s: %w", name, late(err))
 	}

@@ -4,134 +4,116 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/netip"
-	"slices"
+	"sync"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client"
 
+	"raftlab/harness/cluster/links"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/tapwire"
 )
 
-// guardRole labels the agent of a containers.HostGuard. Sweep removes it after the networks, so the guard outlasts every container.
-const guardRole = "guard"
+// Guard is for the lab's own private copies. It is the agent to which each of their containers hands its network namespace when it starts:
+// see containers.Gate. The agent has no network of its own. Sweep removes its container.
+type Guard struct {
+	engine    *engine
+	container string
+	tap       *tapwire.Tap // nil without one
 
-// hostGuard is a containers.HostGuard that is in force.
-type hostGuard struct {
-	rules   containers.HostGuard
-	allowed []string // services
-	project string
-	agent   string // id of its container
+	asking  sync.Mutex
+	session *links.Session
 }
 
-// GuardHost is for the lab's own private copies. It blocks connections to the host from a project that has not started yet, except those of
-// the allowed services, which need the addresses from Settle. It notes the guard in `a`, so that Adopt's containers keep it up to date. The
-// function `blocked` returns one destination for each service that has tried; the name "" stands for a container that no longer has its
-// address. The error wraps harness.ErrUnsupported if the project or the Docker daemon permits no guard.
-func GuardHost(ctx context.Context, a *Adoption, rules containers.HostGuard, allowed []string) (
-	blocked func(context.Context) (map[string]netip.AddrPort, error), err error,
-) {
-	g := &hostGuard{rules: rules, allowed: allowed, project: a.Project}
-	_, err = withEngine(ctx, func(e *engine) (_ any, err error) {
-		g.rules.Bridges, err = e.bridges(ctx, a.Project)
-		if err != nil {
-			return nil, err
-		}
-
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
-		g.agent, err = c.startHostAgent(ctx, guardRole, guardRole)
-		if err != nil {
-			return nil, err
-		}
-		return g.cut(ctx, e)
-	})
+// StartGuard needs a project whose networks exist, and whose containers mount `volume` at containers.GateDir. It adds the networks to the
+// rules. The caller must call Close.
+func StartGuard(ctx context.Context, a Adoption, volume string, rules containers.Guard) (*Guard, error) {
+	e, err := connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-
-	a.guard = g
-	return func(ctx context.Context) (map[string]netip.AddrPort, error) {
-		return withEngine(ctx, func(e *engine) (map[string]netip.AddrPort, error) { return g.blocked(ctx, e) })
-	}, nil
+	g := &Guard{engine: e}
+	if err := g.start(ctx, a, volume, rules); err != nil {
+		return nil, errors.Join(late(err), e.close())
+	}
+	return g, nil
 }
 
-// exempt follows each new address of a service, or of a container beside it. The guard may be nil.
-func (g *hostGuard) exempt(ctx context.Context, service string) error {
-	if g == nil || !slices.Contains(g.allowed, service) {
-		return nil
+func (g *Guard) start(ctx context.Context, a Adoption, volume string, rules containers.Guard) error {
+	if err := g.engine.addNetworks(ctx, a.Project, &rules); err != nil {
+		return err
 	}
-	_, err := withEngine(ctx, func(e *engine) ([]byte, error) { return g.cut(ctx, e) })
+	image, err := g.engine.findAgentImage(ctx, a.AgentImage)
+	if err != nil {
+		return err
+	}
+
+	// With userns-remap, only the daemon's user namespace has rights over all containers, and its root doesn't own the volume.
+	host := &container.HostConfig{NetworkMode: "none", UsernsMode: "host", ReadonlyRootfs: true,
+		CapDrop: []string{"ALL"}, CapAdd: []string{"SYS_ADMIN", "NET_ADMIN", "NET_RAW", "DAC_OVERRIDE"},
+		Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: volume, Target: containers.GateDir}}}
+	c := &Containers{}
+	c.init(g.engine, a.RunID, image, defaultAgentPath)
+	g.container, err = c.startAgent(ctx, c.objectName("guard"), c.labels("agent", ""), []string{"wait"}, host)
+	if err != nil {
+		return fmt.Errorf("start the agent: %w", err)
+	}
+
+	text, _ := json.Marshal(rules) // cannot fail for these fields
+	g.session, err = g.engine.converse(ctx, g.container, defaultAgentPath, "guard", string(text))
 	return err
 }
 
-// cut exempts the addresses that the allowed services have now.
-func (g *hostGuard) cut(ctx context.Context, e *engine) ([]byte, error) {
-	rules, err := g.current(ctx, e)
+// addNetworks completes the rules with the networks of a project.
+func (e *engine) addNetworks(ctx context.Context, project string, rules *containers.Guard) error {
+	list, err := e.api.NetworkList(ctx, client.NetworkListOptions{})
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("list the networks: %w", err)
 	}
-	return g.run(ctx, e, "cut", rules)
-}
 
-func (g *hostGuard) run(ctx context.Context, e *engine, command string, rules containers.HostGuard) ([]byte, error) {
-	text, _ := json.Marshal(rules) // cannot fail for these fields
-	return e.agent(g.agent, defaultAgentPath).Run(ctx, command, containers.HostFlag, string(text))
-}
-
-func (g *hostGuard) current(ctx context.Context, e *engine) (containers.HostGuard, error) {
-	rules := g.rules
-	services, err := e.servicesByAddress(ctx, g.project)
-	for address, service := range services {
-		if slices.Contains(g.allowed, service) {
-			rules.Exempt = append(rules.Exempt, address)
+	for _, n := range list.Items {
+		isOwn := n.Labels[composeProject] == project
+		if isOwn {
+			rules.Networks = append(rules.Networks, n.Name)
 		}
-	}
-	return rules, err
-}
-
-func (g *hostGuard) blocked(ctx context.Context, e *engine) (map[string]netip.AddrPort, error) {
-	output, err := g.run(ctx, e, "counters", g.rules)
-	if err != nil {
-		return nil, err
-	}
-	var all []containers.Blocked
-	if err := json.Unmarshal(output, &all); err != nil || len(all) == 0 {
-		return nil, err
-	}
-
-	services, err := e.servicesByAddress(ctx, g.project)
-	destinations := map[string]netip.AddrPort{}
-	for _, b := range all {
-		destinations[services[b.From]] = b.To
-	}
-	return destinations, err
-}
-
-// servicesByAddress has the current and the fixed addresses of a project's containers, and of those that the lab runs beside them.
-func (e *engine) servicesByAddress(ctx context.Context, project string) (map[netip.Addr]string, error) {
-	all, err := e.containersOf(ctx, project)
-	if err != nil {
-		return nil, err
-	}
-
-	services := map[netip.Addr]string{}
-	for _, found := range all {
-		for _, settings := range networksOf(found) {
-			fixed := cmp.Or(settings.IPAMConfig, &network.EndpointIPAMConfig{})
-			for _, address := range []netip.Addr{settings.IPAddress, settings.GlobalIPv6Address, fixed.IPv4Address, fixed.IPv6Address} {
-				services[address] = serviceOf(found)
+		for _, pool := range n.IPAM.Config {
+			if isOwn {
+				rules.Subnets = append(rules.Subnets, pool.Subnet)
+				rules.Gateways = append(rules.Gateways, gatewayOf(pool))
+			}
+			if isOwn || n.Name == network.NetworkBridge { // host-gateway is the gateway of the default bridge
+				rules.Hosts = append(rules.Hosts, gatewayOf(pool))
 			}
 		}
 	}
-	delete(services, netip.Addr{})
-	return services, nil
+	return nil
 }
 
-func networksOf(found container.Summary) map[string]*network.EndpointSettings {
-	return cmp.Or(found.NetworkSettings, &container.NetworkSettingsSummary{}).Networks
+// gatewayOf knows that Docker names no gateway if the user has named only a subnet. It then takes the first address of the pool.
+func gatewayOf(pool network.IPAMConfig) netip.Addr {
+	first := cmp.Or(pool.IPRange, pool.Subnet).Masked().Addr()
+	if first == pool.Subnet.Masked().Addr() {
+		first = first.Next()
+	}
+	return cmp.Or(pool.Gateway, first)
 }
 
-func serviceOf(found container.Summary) string {
-	return cmp.Or(found.Labels[labelBeside], found.Labels[composeService])
+// Report returns what the guard has seen so far.
+func (g *Guard) Report(ctx context.Context) (report containers.GuardReport, err error) {
+	g.asking.Lock()
+	defer g.asking.Unlock()
+	err = g.session.Ask(ctx, nil, &report)
+	return report, err
+}
+
+// Close ends the guard and the tap. The rules of the guard stay in force.
+func (g *Guard) Close(ctx context.Context) error {
+	g.closeTap(ctx)
+	g.session.Close()
+	return g.engine.close()
 }

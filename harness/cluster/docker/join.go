@@ -5,14 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/backend/containers"
 	"raftlab/internal/host/scratch"
 )
 
@@ -117,26 +115,4 @@ func (e *engine) removeVolume(ctx context.Context, name string, labels map[strin
 
 	_, err := e.api.VolumeRemove(ctx, name, client.VolumeRemoveOptions{Force: true})
 	return err
-}
-
-// hideLab returns a Listener that does not see the connections of the lab. Those from a container cross the bridges like any other.
-func (c *Containers) hideLab(ctx context.Context, project string, l containers.Listener) (_ containers.Listener, err error) {
-	c.self, err = c.engine.findSelf(ctx)
-	if err != nil || c.self.network == "" {
-		return l, err
-	}
-	if err := c.joinProject(ctx, project); err != nil {
-		return nil, err
-	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, c.self.network, client.ContainerInspectOptions{})
-	return withoutClient{l, addressesOf(inspected.Container)}, err
-}
-
-type withoutClient struct {
-	containers.Listener
-	addresses []netip.Addr
-}
-
-func (w withoutClient) See(p containers.Piece) (hold bool) {
-	return !slices.Contains(w.addresses, p.Client.Addr()) && w.Listener.See(p)
 }

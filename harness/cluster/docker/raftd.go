@@ -15,20 +15,25 @@ import (
 
 // This file recognizes the raftd nodes in compose projects, whatever the name of their image is.
 
-// raftdIn returns the command of the raftd in a container, or nil if the container is no raftd node. On a simulated disk, the words in
-// `wrapper` precede it.
-func raftdIn(found container.InspectResponse) (wrapper []string, raftd containers.RaftdCommand) {
-	argv := append([]string{found.Path}, found.Args...)
+// commandOf divides the command of a container into the words of a simulated disk, those of a gate, and the program's own.
+func commandOf(found container.InspectResponse) (disk, gate, program []string) {
+	program = append([]string{found.Path}, found.Args...)
 	if found.Config.Labels[labelDisk] != "" {
-		end := slices.Index(argv, "--") + 1
-		wrapper = argv[:end]
-		argv = argv[end:]
+		end := slices.Index(program, "--") + 1
+		disk = program[:end]
+		program = program[end:]
 	}
+	gate, program = containers.CutGate(program)
+	return disk, gate, program
+}
 
-	if !containers.IsRaftd(found.Config.Env, argv) {
+// raftdIn returns the command of the raftd in a container, or nil if the container is no raftd node. The lab's words in `wrapper` precede it.
+func raftdIn(found container.InspectResponse) (wrapper []string, raftd containers.RaftdCommand) {
+	disk, gate, program := commandOf(found)
+	if !containers.IsRaftd(found.Config.Env, program) {
 		return nil, nil
 	}
-	return wrapper, argv
+	return slices.Concat(disk, gate), program
 }
 
 // raftdNodes returns the raftd nodes among the containers of compose projects, including those that the lab has added.

@@ -154,13 +154,13 @@ func (c *Containers) createRaftd(ctx context.Context, name, modelID string, port
 	replacesModel := model.Config.Labels[composeService] == place.Name
 	for name, old := range model.NetworkSettings.Networks {
 		networks[name] = &network.EndpointSettings{Aliases: []string{alias}}
-		if replacesModel { // it keeps a fixed IP address, by which the host guard knows it
+		if replacesModel { // it keeps a fixed IP address
 			networks[name].IPAMConfig = old.IPAMConfig
 		}
 	}
 
 	id, err = c.engine.createIn(ctx, networks, client.ContainerCreateOptions{Name: name, Config: &config, HostConfig: &host})
-	if err == nil && wrapper != nil {
+	if err == nil && model.Config.Labels[labelDisk] != "" {
 		err = c.giveDiskAgent(ctx, id)
 	}
 	if err != nil {

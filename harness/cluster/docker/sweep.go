@@ -14,16 +14,13 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	backend "raftlab/internal/backend/containers"
 	"raftlab/internal/host/scratch"
 )
 
 const (
 	labelRun  = "raftlab.run"
-	labelRole = "raftlab.role" // member (a node), agent, guard, data, network, project, killed or joined
+	labelRole = "raftlab.role" // member (a node), agent, data, network, project, killed or joined
 	labelNode = "raftlab.node"
-	// labelBeside names the service whose image a twin runs.
-	labelBeside = "raftlab.beside"
 	// labelNamespace identifies the network namespace of an agent; see Containers.Namespace.
 	labelNamespace = "raftlab.namespace"
 	// labelOwner identifies the process that created the object; see scratch.Owner.
@@ -150,15 +147,15 @@ func removeAll(all []object) (removed []string, err error) {
 	stages := map[string][]object{}
 	for _, o := range all {
 		stage := o.kind
-		if role := o.labels[labelRole]; o.kind == "container" && (role == "agent" || role == guardRole) {
-			stage = role
+		if o.kind == "container" && o.labels[labelRole] == "agent" {
+			stage = "agent"
 		}
 		if o.labels[labelJoiner] != "" {
 			stage = "joined"
 		}
 		stages[stage] = append(stages[stage], o)
 	}
-	for _, stage := range []string{"agent", "container", "joined", "network", guardRole, "volume", "image"} {
+	for _, stage := range []string{"agent", "container", "joined", "network", "volume", "image"} {
 		for todo := stages[stage]; len(todo) > 0; {
 			done, left, failed := removeAtOnce(todo)
 			removed = append(removed, done...)
@@ -215,9 +212,6 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 
 	for _, c := range containers.Items {
 		all = append(all, object{"container", strings.TrimPrefix(strings.Join(c.Names, ","), "/"), c.Labels, func() error {
-			if c.Labels[labelRole] == guardRole { // if this fails, the rules match nothing, and the next guard removes them
-				_, _ = e.agent(c.ID, defaultAgentPath).Run(ctx, "heal", backend.HostFlag)
-			}
 			_, err := e.api.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 			return err
 		}, c.ID})

@@ -21,8 +21,6 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
-
-	"raftlab/internal/backend/containers"
 )
 
 // ErrUnsupported means that the kernel or the container lacks what a fault needs.
@@ -70,10 +68,6 @@ func (d Drop) family() nftables.TableFamily {
 
 // Run runs one of the commands cut, heal, counters and check in the network namespace of conn.
 func Run(conn *nftables.Conn, command string, args []string, stdout io.Writer) (err error) {
-	if len(args) > 0 && args[0] == containers.HostFlag {
-		return runHost(conn, command, args[1:], stdout)
-	}
-
 	var drops []Drop
 	if command == "cut" || len(args) > 0 {
 		if drops, err = Parse(command, args); err != nil {

@@ -1,12 +1,10 @@
 package projectcopy
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,99 +14,62 @@ import (
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/xraftlab"
 	"raftlab/internal/sets"
+	"raftlab/internal/text/suggest"
 )
 
-// This file keeps a copy away from the servers on the user's machine, such as the database of a development setup.
+// This file decides which services of a copy may reach servers outside it, such as the database of a development setup.
 
-// hostNames are the names under which Docker Desktop, Podman, Lima, Rancher Desktop and OrbStack let containers reach the host.
-var hostNames = []string{
-	"host.docker.internal", "gateway.docker.internal", "kubernetes.docker.internal",
-	"docker.for.mac.localhost", "docker.for.mac.host.internal", "docker.for.win.localhost", "docker.for.win.host.internal",
-	"host.containers.internal", "host.lima.internal", "host.rancher-desktop.internal", "host.orb.internal",
+// HostAccess has the services that may reach the user's machine, and whatever that reaches.
+type HostAccess struct {
+	project *types.Project
+	allowed []string
 }
 
-// gateways lead to the host from Docker's default bridge, from Docker Desktop, and from rootless Docker.
-var gateways = []string{"host-gateway", "172.17.0.1", "192.168.65.2", "192.168.65.254", "10.0.2.2"}
+// ReadHostAccess reads the field of x-raftlab, which is a list or a text with commas. It refuses a value that doesn't name services, and a
+// project in which the guard could not tell a service from an allowed one.
+func ReadHostAccess(project *types.Project) (HostAccess, error) {
+	section, _ := project.Extensions["x-raftlab"].(map[string]any)
+	items, isList := section[xraftlab.HostAccess].([]any)
+	if !isList && section[xraftlab.HostAccess] != nil {
+		items = []any{section[xraftlab.HostAccess]}
+	}
 
-// hostWord matches a host name or an IPv4 address. A subnet is no destination, so the word includes a usual prefix length.
-var hostWord = regexp.MustCompile(`[\d.]+/(1[6-9]|2\d|3[0-2])\b|[a-z\d]([a-z\d.-]*[a-z\d])?`)
-
-// hostAndPort matches a host name or an IPv4 address with a port.
-var hostAndPort = regexp.MustCompile(`([a-z\d][a-z\d.-]*):(\d+)\b`)
-
-// RefuseHostAccess returns an error if the settings of a service name the host, unless the project allows this. A copy that keeps the
-// published ports reaches its own nodes through the host, so it is refused only for another port.
-func RefuseHostAccess(project *types.Project, keepsPorts bool) error {
-	addresses := slices.Concat(gateways, ownAddresses(project))
-
-	var refused []string
-	var example string
-	for _, name := range project.ServiceNames() {
-		config := project.Services[name]
-		if slices.Contains(AllowedServices(project), name) {
-			continue
+	h := HostAccess{project: project}
+	services := slices.Sorted(maps.Keys(project.AllServices()))
+	for _, item := range items {
+		text, isText := item.(string)
+		if !isText {
+			return h, fmt.Errorf("x-raftlab: %s must name services, such as api,worker, but it has %v", xraftlab.HostAccess, item)
 		}
-
-		forbidden := slices.Concat(HiddenHosts(project, config), aliasesOf(addresses, config), addresses)
-		for _, s := range settingsOf(project, config) {
-			text := strings.ToLower(s.text)
-			words := hostWord.FindAllString(text, -1)
-			if keepsPorts {
-				words = hostsWithForeignPort(project, text)
+		for name := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ' ' }) {
+			if !slices.Contains(services, name) {
+				return h, fmt.Errorf("x-raftlab: %s names the service %q, which is not in the project; %s",
+					xraftlab.HostAccess, name, suggest.Hint(name, services, ""))
 			}
-
-			i := slices.IndexFunc(words, func(word string) bool { return slices.Contains(forbidden, word) })
-			if i >= 0 {
-				example = cmp.Or(example, fmt.Sprintf("%s reaches your machine through %s in %s", name, words[i], s.field))
-				refused = append(refused, name)
-				break
-			}
+			h.allowed = append(h.allowed, name)
 		}
 	}
-	if len(refused) == 0 {
-		return refuseUnfiltered(project)
-	}
-
-	return hostRefusal(project, example+", so the test could change your own data", refused)
+	return h, h.refuseShared()
 }
 
-func hostRefusal(project *types.Project, why string, services []string) error {
-	return fmt.Errorf("%s; make that server a service of the project or, if the copy may use it, add this to x-raftlab: %s",
-		why, lineThatAllows(project, services))
-}
-
-func lineThatAllows(project *types.Project, services []string) string {
-	return xraftlab.HostAccess + ": " + strings.Join(slices.Concat(AllowedServices(project), services), ",")
-}
-
-// refuseUnfiltered returns an error if the HostGuard cannot block a service that has no access to the host.
-func refuseUnfiltered(project *types.Project) error {
-	var refused []string
-	var example string
-	for _, name := range sets.Except(project.ServiceNames(), AllowedServices(project)) {
-		starts := new(project.Services[name]).GetScale() > 0
-		if network := unfilteredNetwork(project, name); starts && network != "" {
-			example = cmp.Or(example, name+" uses "+network)
-			refused = append(refused, name)
-		}
-	}
+// refuseShared returns an error if a service without access uses the network of one with access.
+func (h HostAccess) refuseShared() error {
+	refused := slices.DeleteFunc(sets.Except(h.project.ServiceNames(), h.allowed), func(name string) bool {
+		starts := new(h.project.Services[name]).GetScale() > 0
+		return !starts || !slices.Contains(h.allowed, networkOwner(h.project, name))
+	})
 	if len(refused) == 0 {
 		return nil
 	}
-
-	return fmt.Errorf("%s, where the lab can't block its connections to your machine; "+
-		"remove its network_mode or, if the copy may use your machine's servers, add this to x-raftlab: %s", example, lineThatAllows(project, refused))
+	return fmt.Errorf("%s uses the network of %s, where the lab can't block its connections to your machine; "+
+		"remove its network_mode or, if the copy may use your machine's servers, add this to x-raftlab: %s",
+		refused[0], networkOwner(h.project, refused[0]), h.lineThatAllows(refused))
 }
 
-// unfilteredNetwork names the network of a service if the HostGuard, which matches the copy's bridges and source addresses, cannot tell
-// its packets from permitted ones. Otherwise it returns an empty string.
-func unfilteredNetwork(project *types.Project, name string) string {
+// networkOwner returns the service in whose network namespace a service runs, which is usually the service itself.
+func networkOwner(project *types.Project, name string) string {
 	for range project.Services { // a cycle of services must end too
 		mode := project.Services[name].NetworkMode
-		if mode == "bridge" || mode == "default" {
-			return "Docker's shared bridge"
-		}
-
 		owner, isShared := strings.CutPrefix(mode, types.ServicePrefix)
 		if !isShared {
 			owner = ServiceNamed(project, mode)
@@ -116,170 +77,101 @@ func unfilteredNetwork(project *types.Project, name string) string {
 		if owner == "" {
 			break
 		}
-		if slices.Contains(AllowedServices(project), owner) {
-			return "the network of " + owner
-		}
 		name = owner
 	}
-	return ""
+	return name
 }
 
-// HostGuard returns the packet filter for what RefuseHostAccess cannot see, such as a LAN name or an address in a file.
-func HostGuard(project *types.Project, keepsPorts bool) (guard containers.HostGuard) {
-	for _, text := range slices.Concat(gateways, ownAddresses(project)) {
-		if address, err := netip.ParseAddr(text); err == nil {
-			guard.Hosts = append(guard.Hosts, address)
+// GuardedAs returns the name under which the guard blocks a service's connections. It is false for one that has access, or no network.
+func (h HostAccess) GuardedAs(service string) (_ string, isGuarded bool) {
+	owner := networkOwner(h.project, service)
+	return owner, !slices.Contains(h.allowed, owner) && h.project.Services[owner].NetworkMode != "none"
+}
+
+// lineThatAllows also names the services that share a network with one of `services`, which refuseShared would otherwise ask for next.
+func (h HostAccess) lineThatAllows(services []string) string {
+	all := slices.Clone(h.allowed)
+	for _, name := range slices.Sorted(maps.Keys(h.project.AllServices())) {
+		isNeeded := slices.Contains(services, name) || slices.Contains(services, networkOwner(h.project, name))
+		if isNeeded && !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	return xraftlab.HostAccess + ": " + strings.Join(all, ",")
+}
+
+// RefuseUnguarded returns the error for a copy whose guard doesn't work. Its line allows all of the copy's services, and the spare nodes,
+// which only a later run may start.
+func (h HostAccess) RefuseUnguarded(why string) error {
+	services := h.project.ServiceNames()
+	for name, config := range h.project.DisabledServices {
+		if slices.Contains(config.Profiles, containers.SpareProfile) {
+			services = append(services, name)
+		}
+	}
+	return fmt.Errorf("the lab can't block the connections that leave the copy (%s); "+
+		"if the copy may use your machine's servers and the internet, add this to x-raftlab: %s", why, h.lineThatAllows(services))
+}
+
+// RefuseBlocked returns an error if the guard has blocked a service, because the copy then doesn't behave like the project.
+func (h HostAccess) RefuseBlocked(all []containers.Blocked) error {
+	var attempts, services []string
+	for _, b := range all {
+		if slices.Contains(services, b.Service) {
+			continue
+		}
+		to := b.Host
+		if b.Port != 0 {
+			to = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		}
+		attempts = append(attempts, b.Service+" to "+to)
+		services = append(services, b.Service)
+	}
+	if len(attempts) == 0 {
+		return nil
+	}
+
+	return fmt.Errorf("the lab blocked a connection that leaves the private copy (from %s) to protect your data; "+
+		"make that server a service of the project or, if the copy may use it, add this to x-raftlab: %s",
+		strings.Join(attempts, ", from "), h.lineThatAllows(services))
+}
+
+// Guard returns the rules that follow from a project. A copy that keeps the published ports reaches its own nodes through this machine.
+func Guard(project *types.Project, keepsPorts bool) (guard containers.Guard) {
+	for _, config := range project.AllServices() {
+		guard.Names = append(guard.Names, hostNamesOf(config)...)
+		for _, port := range config.Ports {
+			published, err := strconv.ParseUint(port.Published, 10, 16)
+			if err == nil && keepsPorts {
+				guard.Ports = append(guard.Ports, uint16(published))
+			}
 		}
 	}
 
-	for _, text := range publishedPorts(project) {
-		if port, err := strconv.ParseUint(text, 10, 16); err == nil && keepsPorts {
-			guard.Ports = append(guard.Ports, uint16(port))
+	own, _ := net.InterfaceAddrs() // the gateways remain
+	for _, address := range own {
+		if prefix, err := netip.ParsePrefix(address.String()); err == nil && keepsPorts {
+			guard.Hosts = append(guard.Hosts, prefix.Addr())
 		}
 	}
 	return guard
 }
 
-// NeedsGuard reports whether one of the copy's services has a network of its own, but no access to the host.
-func NeedsGuard(project *types.Project, services []string) bool {
-	return slices.ContainsFunc(sets.Except(services, AllowedServices(project)), func(name string) bool {
-		mode := project.Services[name].NetworkMode
-		isShared := strings.HasPrefix(mode, types.ServicePrefix) || ServiceNamed(project, mode) != ""
-		return mode != "none" && !isShared
-	})
-}
-
-// RefuseUnguarded returns the error for a copy whose HostGuard cannot be installed. Its line allows all of the copy's services, and the
-// spare nodes, which only a later run may start.
-func RefuseUnguarded(project *types.Project, services []string) error {
-	for name, config := range project.DisabledServices {
-		if slices.Contains(config.Profiles, containers.SpareProfile) {
-			services = sets.Union(services, []string{name})
+// hostNamesOf returns the names that a service gives to itself, and to the services to which it links.
+func hostNamesOf(config types.ServiceConfig) []string {
+	names := []string{config.Name, config.ContainerName, config.Hostname, config.Hostname + "." + config.DomainName}
+	for _, network := range config.Networks {
+		if network != nil {
+			names = append(names, network.Aliases...)
 		}
 	}
-
-	return fmt.Errorf("the lab can't block the copy's connections to your machine, because its packet filter needs Docker (not Podman), "+
-		"bridge networks and nftables; if the copy may use your machine's servers, add this to x-raftlab: %s",
-		lineThatAllows(project, sets.Except(services, AllowedServices(project))))
-}
-
-// RefuseBlocked returns an error if the HostGuard has blocked a service, because the copy then does not behave like the project. The name
-// of a service may be empty.
-func RefuseBlocked(project *types.Project, destinations map[string]netip.AddrPort) error {
-	var attempts, services []string
-	for _, name := range slices.Sorted(maps.Keys(destinations)) {
-		attempts = append(attempts, fmt.Sprintf("%s to %v", cmp.Or(name, "a container"), destinations[name]))
-		services = append(services, cmp.Or(name, "SERVICE"))
-	}
-	if len(attempts) == 0 {
-		return nil
-	}
-	return hostRefusal(project, "the lab blocked a connection to your machine (from "+strings.Join(attempts, ", from ")+") to protect your data", services)
-}
-
-func publishedPorts(project *types.Project) (published []string) {
-	for _, config := range project.AllServices() {
-		for _, port := range config.Ports {
-			published = append(published, port.Published)
-		}
-	}
-	return published
-}
-
-// aliasesOf returns the names that extra_hosts gives to some addresses.
-func aliasesOf(addresses []string, config types.ServiceConfig) (names []string) {
-	for name, own := range config.ExtraHosts {
-		if len(sets.Intersect(own, addresses)) > 0 {
-			names = append(names, strings.ToLower(name))
-		}
-	}
-	return names
-}
-
-// hostsWithForeignPort returns the hosts that a text names with a port which no service publishes.
-func hostsWithForeignPort(project *types.Project, text string) (hosts []string) {
-	published := publishedPorts(project)
-	for _, match := range hostAndPort.FindAllStringSubmatch(text, -1) {
-		if !slices.Contains(published, match[2]) {
-			hosts = append(hosts, match[1])
-		}
-	}
-	return hosts
-}
-
-// HiddenHosts returns the names of the host that must not resolve to it in the copy of a service. Its image or its files may contain
-// them, where RefuseHostAccess cannot look. A name to which the project gives its own meaning is none of them.
-func HiddenHosts(project *types.Project, config types.ServiceConfig) []string {
-	if slices.Contains(AllowedServices(project), config.Name) {
-		return nil
+	for _, link := range config.Links {
+		_, alias, _ := strings.Cut(link, ":")
+		names = append(names, alias)
 	}
 
-	taken := slices.Collect(maps.Keys(config.ExtraHosts))
-	for _, other := range project.Services {
-		for _, network := range other.Networks {
-			if network != nil {
-				taken = append(taken, network.Aliases...)
-			}
-		}
+	for i, name := range names {
+		names[i] = strings.ToLower(strings.Trim(name, "."))
 	}
-	return sets.Except(hostNames, taken)
-}
-
-// AllowedServices returns the services that may reach the host. Their field of x-raftlab is a list or a text with commas.
-func AllowedServices(project *types.Project) []string {
-	section, _ := project.Extensions["x-raftlab"].(map[string]any)
-	value, isSet := section[xraftlab.HostAccess]
-	if !isSet || value == nil {
-		return nil
-	}
-	return strings.FieldsFunc(fmt.Sprint(value), func(r rune) bool { return strings.ContainsRune("[], ", r) })
-}
-
-// ownAddresses returns the addresses of this machine. It leaves out loopback, which is the container itself, and the gateways of
-// the project's own subnets.
-func ownAddresses(project *types.Project) (own []string) {
-	isOfProject := func(ip net.IP) bool {
-		for _, network := range project.Networks {
-			for _, pool := range network.Ipam.Config {
-				_, subnet, err := net.ParseCIDR(pool.Subnet)
-				if err == nil && subnet.Contains(ip) {
-					return true
-				}
-			}
-		}
-		return false
-	}
-
-	addresses, _ := net.InterfaceAddrs() // the usual gateways remain
-	for _, address := range addresses {
-		n, ok := address.(*net.IPNet)
-		if ok && !n.IP.IsLoopback() && !isOfProject(n.IP) {
-			own = append(own, n.IP.String())
-		}
-	}
-	return own
-}
-
-// serviceSetting is a text from which a service can learn an address.
-type serviceSetting struct{ field, text string }
-
-func settingsOf(project *types.Project, config types.ServiceConfig) (all []serviceSetting) {
-	add := func(field string, texts ...string) {
-		all = append(all, serviceSetting{field, strings.Join(texts, " ")})
-	}
-
-	environment := config.Environment.ToMapping()
-	for _, name := range slices.Sorted(maps.Keys(environment)) {
-		if !strings.EqualFold(name, "no_proxy") { // it lists hosts, but leads to none
-			add("the environment variable "+name, environment[name])
-		}
-	}
-	add("its command", slices.Concat(config.Entrypoint, config.Command)...)
-	for _, name := range slices.Sorted(maps.Keys(config.ExtraHosts)) {
-		add("extra_hosts", config.ExtraHosts[name]...)
-	}
-	for _, file := range config.Configs {
-		add("the config "+file.Source, project.Configs[file.Source].Content)
-	}
-	return all
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
