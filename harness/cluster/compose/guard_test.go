@@ -6,12 +6,16 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/testenv"
@@ -74,7 +78,7 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 				for !holds() {
 					select {
 					case <-ctx.Done():
-						t.Fatalf("timed out waiting for %s; the guard says %v, and the limits are %q", what, c.checkHost(ctx), c.Limits())
+						t.Fatalf("timed out waiting for %s; the guard says %v, and the limits are %q", what, c.Blocked(ctx), c.Limits())
 					case <-time.After(healthInterval):
 					}
 				}
@@ -88,13 +92,13 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 			if allowed != "" {
 				await("a write of the allowed service to the host", func() bool { return put(allowed) })
 			}
-			if err := c.checkHost(ctx); err != nil {
+			if err := c.Blocked(ctx); err != nil {
 				t.Fatalf("before any forbidden connection, the guard says %v", err)
 			}
 
 			before := requests.Load()
-			await("an attempt of api", func() bool { return put("api") || c.checkHost(ctx) != nil })
-			err := c.checkHost(ctx)
+			await("an attempt of api", func() bool { return put("api") || c.Blocked(ctx) != nil })
+			err := c.Blocked(ctx)
 			if requests.Load() != before {
 				t.Error("api has written to the host")
 			}
@@ -102,5 +106,84 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 				t.Errorf("got the error %v, want the address and %q", err, line)
 			}
 		})
+	}
+}
+
+// staying is a project whose services are all inside the copy. The name server is an address that only the guard answers.
+const staying = `
+x-peer: &peer {image: IMAGE, ports: ["8000"], dns: [240.0.0.53], dns_search: [corp.invalid], user: "1000", cap_drop: [ALL], read_only: true}
+services:
+  a: {<<: *peer, restart: always}
+  b: {<<: *peer, networks: {default: {aliases: [b.shop.invalid]}}}
+  down: *peer
+  beside: *peer
+  pinger: *peer
+networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7261:SUBNET::/64"}]}}}`
+
+func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
+	peerImage := buildPeer(t)
+	p := startTappedProject(t, strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(staying))
+	blocked := func() string {
+		_, attempts, _ := strings.Cut(fmt.Sprint(p.c.Blocked(p.ctx)), "(")
+		attempts, _, _ = strings.Cut(attempts, ")")
+		return attempts
+	}
+	for _, service := range []string{"a", "b", "down", "pinger"} {
+		p.await(service+" answers", "ok", func() string { return p.call(service, "nothing") })
+	}
+
+	p.must(p.c.Kill(p.ctx, "down", syscall.SIGKILL))
+	for _, host := range []string{"b", "b.shop.invalid", p.c.Addresses("b")[0].String(), p.c.Addresses("b")[1].String()} {
+		p.want("a", "dial "+net.JoinHostPort(host, "7000"), "ok")
+	}
+	p.want("a", "dial down:7000", "no such host")
+	p.want("a", "lookup unused.invalid", "ok")
+	p.want("a", "reverse "+p.c.Addresses("b")[0].String(), "ok")
+	p.want("a", "reverse 240.0.0.1", "no such host")
+	p.must(p.c.Blocked(p.ctx))
+
+	p.call("a", "crash")
+	p.await("a has restarted", "ok", func() string {
+		_, err := p.c.Inside().State(p.ctx, "a")
+		p.must(err)
+		return p.call("a", "nothing")
+	})
+	p.want("a", "try staging.invalid:5432", "i/o timeout")
+	want := "from a to staging.invalid:5432"
+	p.await("the guard has blocked", want, blocked)
+
+	twin, err := p.c.Inside().Twin(p.ctx, "beside", "", nil)
+	p.must(err)
+	shell, err := twin.Open(p.ctx)
+	p.must(err)
+	defer shell.Close()
+	_, err = shell.Run(p.ctx, containers.Request{Args: []string{"/peer", "try load.invalid:80"}})
+	p.must(err)
+	want += ", from beside to load.invalid:80"
+	p.await("the guard has blocked", want, blocked)
+
+	gateway := net.JoinHostPort(netip.PrefixFrom(p.c.Addresses("pinger")[1], 64).Masked().Addr().Next().String(), "9")
+	p.call("pinger", "datagram "+gateway)
+	p.must(p.c.Kill(p.ctx, "pinger", syscall.SIGKILL)) // its attempt must outlast it
+	p.must(p.c.Start(p.ctx, "down"))
+	p.await("down answers", "ok", func() string { return p.call("down", "nothing") })
+	p.await("the guard has blocked", want+", from pinger to "+gateway, blocked)
+}
+
+func TestAGateKeepsTheCommandThatDockerWouldRun(t *testing.T) {
+	t.Parallel()
+	image := docker.Image{EntryPoint: []string{"init"}, Cmd: []string{"serve", "$HOME"}}
+	for fields, want := range map[string]string{
+		"":                                  "[gate init] [serve $$HOME]",
+		"command: work hard":                "[gate init] [work hard]",
+		"entrypoint: [sh]":                  "[gate sh] []",
+		"entrypoint: [], command: [work]":   "[gate] [work]",
+		`entrypoint: [""], command: [work]`: "[gate] [work]",
+	} {
+		project := load(t, filepath.Join(t.TempDir(), "compose.yaml"), "services: {a: {image: a, "+fields+"}}")
+		service := gated(project.Services["a"], image, []string{"gate"})
+		if got := fmt.Sprint(service["entrypoint"], service["command"]); got != want {
+			t.Errorf("%s: got %s, want %s", fields, got, want)
+		}
 	}
 }

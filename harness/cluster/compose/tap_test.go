@@ -73,11 +73,15 @@ type tapped struct {
 }
 
 func startTapped(t *testing.T, peerImage string) tapped {
-	dir := write(t, "compose.yaml: "+strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(`
+	return startTappedProject(t, strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(`
 services:
   a: {image: IMAGE, ports: ["8000"]}
   b: {image: IMAGE, ports: ["8000"]}
 networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7261:SUBNET::/64"}]}}}`))
+}
+
+func startTappedProject(t *testing.T, project string) tapped {
+	dir := write(t, "compose.yaml: "+project)
 	p := tapped{T: t, listening: &listening{System: kvdtest.New(image, "")}, ctx: kvdtest.Deadline(t, 10*time.Minute)}
 
 	var err error
@@ -190,11 +194,8 @@ func (p tapped) docker(args ...string) string {
 	return strings.TrimSpace(string(said))
 }
 
-func (p tapped) table() string {
-	return fmt.Sprintf("raftlab-tap-br-%.12s", p.docker("network", "inspect", "--format", "{{.Id}}", p.c.Project()+"_default"))
-}
-
-func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
+// buildPeer returns an image with testdata/peer, for a long and parallel test.
+func buildPeer(t *testing.T) string {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
@@ -207,7 +208,11 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { docker.RemoveImage(context.Background(), peerImage) })
+	return peerImage
+}
 
+func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
+	peerImage := buildPeer(t)
 	first := startTapped(t, peerImage)
 	run := func(name string, test func(p tapped)) {
 		t.Run(name, func(t *testing.T) {
@@ -215,9 +220,6 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 			p.T = t
 			test(p)
 		})
-	}
-	hasTable := func(p tapped, table string) bool {
-		return strings.Contains(p.docker("run", "--rm", "--network", "host", "--cap-add", "NET_ADMIN", peerImage, "tables"), table)
 	}
 
 	for family, version := range []string{"IPv4", "IPv6"} {
@@ -330,16 +332,12 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 		p.want("b", "accept", "ok")
 		p.wantSeen("→hello →END")
 	})
-	run("another copy has its own tap, whose death stops no packet and leaves no table", func(p tapped) {
+	run("another copy has its own tap, whose death stops no packet", func(p tapped) {
 		other := startTapped(p.T, peerImage)
 		held := p.hold(0)
 		other.hold(0)
-		table := other.table()
-		if !hasTable(p, table) {
-			p.Fatalf("the host has no table %s", table)
-		}
 
-		p.docker("kill", "raftlab-"+other.c.runID+"-tap")
+		p.docker("kill", "raftlab-"+other.c.runID+"-guard")
 		other.want("b", "read 4", "held")
 		other.want("b", "echo", "ok")
 		p.Logf("without a tap, a round trip takes %s", other.call("a", "ping 200"))
@@ -348,8 +346,11 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 			defer other.mu.Unlock()
 			return fmt.Sprint(other.err != nil)
 		})
-		if err := other.tap.Intercept(p.ctx, true); err == nil || hasTable(p, table) {
-			p.Errorf("after the kill of the agent, Intercept returns %v; want an error, and no table %s", err, table)
+		if err := other.tap.Intercept(p.ctx, true); err == nil {
+			p.Error("after the kill of the agent, Intercept returns no error")
+		}
+		if other.c.Blocked(p.ctx) == nil {
+			p.Error("a copy without its guard can get a verdict")
 		}
 
 		if last := p.wantSeen("→ping ←pong →held"); last.Conn != held.Conn {
@@ -359,12 +360,11 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 		p.want("b", "read 4", "held")
 	})
 	run("Close leaves nothing, and is no breakdown", func(p tapped) {
-		table := p.table()
 		p.must(p.c.Close(p.ctx))
 		left, err := p.c.Leftovers(p.ctx)
 		p.must(err)
-		if len(left) > 0 || p.err != nil || hasTable(p, table) {
-			p.Errorf("Close has left %v, and Tapped has got the error %v; want neither, and no table %s", left, p.err, table)
+		if len(left) > 0 || p.err != nil {
+			p.Errorf("Close has left %v, and Tapped has got the error %v; want neither", left, p.err)
 		}
 	})
 }

@@ -30,7 +30,7 @@ var Own = []Field{
 		"charged once:\n  db: psql -Atc \"select order_id from charges group by 1 having count(*) > 1\"\n"},
 	{"eventually", "For an application: invariants that must hold after each recovery, while the load is paused.",
 		"paid orders ship:\n  db: psql -Atc \"select id from orders where state = 'paid'\"\n"},
-	{HostAccess, "The services whose copies may reach your machine, as through `host.docker.internal`. A variant cannot set it.", "api,worker"},
+	{HostAccess, "The services whose copies may reach anything outside the copy: your machine, its network and the internet. A variant cannot set it.", "api,worker"},
 	{"alternatives", "For a cluster: groups of alternative node settings. Each run of a hunt picks at most one from each group.",
 		"batch: [--batch-size=1, --batch-size=10]\n"},
 	{"variants", "The same project with other fields, by name. `raftlab hunt .:sync` selects the variant `sync`.",

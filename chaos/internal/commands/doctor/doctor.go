@@ -97,7 +97,7 @@ func engine(ctx context.Context, found docker.Description, name string) []Findin
 		"use a kernel with nf_tables, and a Docker daemon that grants NET_ADMIN")
 	network.Fatal = network.Mend != ""
 	return append(findings, Finding{Check: "image", Found: name + " " + id[:min(len(id), 12)], Effect: "nodes run this image"},
-		reach(ctx, options), network,
+		reach(ctx, options), network, privateCopy(ctx, options),
 		tried("container disks", docker.CheckDisks(ctx, options), "disk faults work in containers", "runs with disk faults in containers exit with code 3",
 			"run modprobe fuse on the Docker host; the daemon must grant /dev/fuse and SYS_ADMIN to containers"))
 }

@@ -54,27 +54,12 @@ func TestDoctorSaysWhatVirtualTimeNeeds(t *testing.T) {
 	}
 }
 
-func TestDoctorAsksForBrNetfilterOnlyIfTheKernelHasNoOtherWayToABridge(t *testing.T) {
-	const without = "CONFIG_BRIDGE_NETFILTER=m\n# CONFIG_NF_TABLES_BRIDGE is not set\n"
-	for _, c := range []struct {
-		callsIP bool
-		config  string
-		asks    bool
-	}{
-		{false, without, true},
-		{true, without, false},
-		{false, "CONFIG_NF_TABLES=m\nCONFIG_NF_TABLES_BRIDGE=m\n", false},
-		{false, "", false},
-	} {
-		if f := bridgesWith(c.callsIP, c.config); strings.Contains(f.Mend, "modprobe br_netfilter") != c.asks {
-			t.Errorf("%+v gives %+v", c, f)
-		}
-	}
-}
-
 func TestDoctorDoesNotSayWorksWithoutTheAnswerOfAContainer(t *testing.T) {
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
 	if f := reach(t.Context(), docker.Options{RunID: "doctor"}); !f.Fatal || f.Found == "works" {
+		t.Errorf("got %+v", f)
+	}
+	if f := privateCopy(t.Context(), docker.Options{RunID: "doctor", AgentImage: "none"}); f.Mend == "" {
 		t.Errorf("got %+v", f)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -27,7 +26,7 @@ func ownKernel() kernel {
 // socket too, but another release.
 func (k kernel) judge(ofEngine string, isLocal bool) []Finding {
 	if isLocal && ofEngine == k.release {
-		return []Finding{k.nfqueue(), bridgesWith(k.bridgesCallIP(), k.config())}
+		return []Finding{k.nfqueue()}
 	}
 	return []Finding{{Check: "Docker host kernel", Found: ofEngine + ", not visible from here",
 		Effect: "not checked: whether packets can be delayed and application traffic captured"}}
@@ -69,40 +68,12 @@ func (k kernel) nfqueue() Finding {
 	case modules != "" || config != "" && !strings.Contains(config, option+"=m"):
 		f.Found = "not found"
 		f.Effect = "in containers, faults that delay, lose, reorder or duplicate packets do not work, " +
-			"and application traffic cannot be captured"
+			"and private copies cannot be guarded"
 		f.Mend = "install the module and run modprobe nfnetlink_queue, or use a kernel with " + option
 	default:
 		f.Found = "unknown"
 		f.Effect = "the kernel modules are not visible; a run will report it if packets cannot be delayed"
 	}
 	f.Found += ", kernel " + k.release
-	return f
-}
-
-// The tap of an application needs one of two ways to the packets of a bridge: see addTapTable in the agent. The kernel of WSL 2 lacks the
-// bridge family of nftables, and newer engines do not load br_netfilter.
-
-var bridgeFamily = regexp.MustCompile(`(?m)^CONFIG_NF_TABLES_BRIDGE=[ym]`)
-
-func (k kernel) bridgesCallIP() bool {
-	isOn := func(setting string) bool { return strings.TrimSpace(k.read("proc/sys/net/bridge/"+setting)) == "1" }
-	return isOn("bridge-nf-call-iptables") && isOn("bridge-nf-call-ip6tables") // both are missing without the module
-}
-
-func bridgesWith(callsIP bool, config string) Finding {
-	f := Finding{Check: "bridge traffic", Effect: "application traffic between containers can be captured"}
-	switch {
-	case callsIP:
-		f.Found = "br_netfilter is on"
-	case bridgeFamily.MatchString(config):
-		f.Found = "nftables has the bridge family"
-	case config == "":
-		f.Found = "unknown"
-		f.Effect = "if a run reports no application traffic, the Docker host needs br_netfilter"
-	default:
-		f.Found = "br_netfilter is off, and nftables lacks the bridge family"
-		f.Effect = "in containers, faults cannot target an application's steps, and a dead consumer may pass"
-		f.Mend = "modprobe br_netfilter, and leave net.bridge.bridge-nf-call-iptables and -ip6tables at 1; or use --backend virtual"
-	}
 	return f
 }

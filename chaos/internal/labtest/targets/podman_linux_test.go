@@ -72,23 +72,9 @@ services:
   sidecar: {image: IMAGE, command: [--job, done], network_mode: "service:a"}
 `
 
-// allowHost is needed because the lab finds no bridge of Podman on which to install its packet filter.
-const allowHost = "host-access: b,a,sidecar"
-
-func TestPodmanRefusesACopyThatItCannotKeepFromTheHost(t *testing.T) {
-	usePodman(t)
-	o := optionsOf(t, withSidecar+"x-raftlab: {host-access: b}\n", "a", "b")
-	run := test(t, compose.Backend{Options: o}, "partition a", 3*time.Second)
-	run.StartTimeout = 3 * time.Minute
-
-	if _, err := run.Run(t.Context()); err == nil || !strings.Contains(err.Error(), allowHost) {
-		t.Errorf("got the error %v, want the line %q", err, allowHost)
-	}
-}
-
 func TestARunWithPodmanCleansUpAndGetsItsVerdict(t *testing.T) {
 	podman := usePodman(t)
-	o := optionsOf(t, withSidecar+"x-raftlab:\n  "+allowHost+"\n", "a", "b")
+	o := optionsOf(t, withSidecar, "a", "b")
 	run := test(t, compose.Backend{Options: o}, "partition a", 3*time.Second)
 	run.StartTimeout = 3 * time.Minute
 	result, err := run.Run(t.Context())

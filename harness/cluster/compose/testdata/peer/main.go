@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command peer is one end of TCP connections for the test of the tap. It accepts connections at port 7000. At port 8000, it answers each
+// Command peer is one end of TCP connections for the tests of the tap and the guard. It accepts connections at port 7000. At port 8000, it answers each
 // line with what a call on its current connection has returned. With arguments, it makes these calls and ends.
 package main
 
@@ -15,8 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/nftables"
 )
 
 func main() {
@@ -79,11 +77,16 @@ func (p *peer) call(order string) (answer string, err error) {
 		return p.ping(count)
 	case "sockets": // with this port at either end; TIME_WAIT does not count
 		return sockets(count), nil
-	case "tables":
-		for _, table := range must(new(nftables.Conn).ListTables()) {
-			answer += table.Name + " "
-		}
-		return answer, nil
+	case "try":
+		_, err = net.DialTimeout("tcp", argument, 5*time.Second)
+	case "datagram":
+		_, err = io.WriteString(must(net.Dial("udp", argument)), "hello")
+	case "lookup":
+		_, err = net.LookupHost(argument)
+	case "reverse":
+		_, err = net.LookupAddr(argument)
+	case "crash":
+		os.Exit(1)
 	}
 	return "ok", err
 }
