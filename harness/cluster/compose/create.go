@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/harness/cluster/docker"
@@ -46,17 +45,18 @@ func (c *Cluster) createInFreeSubnets(ctx context.Context, project resolved) err
 
 // create creates the containers of the project without starting them.
 //
-// In docker-compose 1, `up --no-start` waits for ever if a service depends on the end of a job (get_deps in Project.up). Its command
-// `create` does not wait, but creates no networks and volumes. So `up` creates these first, with a service that depends on nothing.
+// In docker-compose 1, `up --no-start` waits for ever if a service depends on the end of a job (get_deps in Project.up). It also attaches
+// to each container, which makes Podman set it up at once. The command `create` does neither, but creates no networks and volumes. So `up`
+// creates only these first.
 func (c *Cluster) create(ctx context.Context, project resolved) error {
 	up := []string{"--project-name", c.project, "up", "--no-start"}
 	names := project.names()
 	first := slices.IndexFunc(names, func(name string) bool { return len(project.Services[name].DependsOn) == 0 })
-	if c.command.old == "" || first < 0 || !project.awaitsJob() {
+	if c.command.old == "" || first < 0 {
 		_, err := c.command.run(ctx, up...)
 		return err
 	}
-	_, err := c.command.run(ctx, append(up, names[first])...)
+	_, err := c.command.run(ctx, append(up, "--scale", names[first]+"=0", names[first])...)
 	if err == nil {
 		_, err = c.command.run(ctx, "--project-name", c.project, "create")
 	}
@@ -84,17 +84,6 @@ func (c *Cluster) publishPorts(ctx context.Context, project resolved, nodes dock
 		return err
 	}
 	return c.create(ctx, project)
-}
-
-func (p resolved) awaitsJob() bool {
-	for _, service := range p.Services {
-		for _, dependency := range service.DependsOn {
-			if dependency.Condition == types.ServiceConditionCompletedSuccessfully {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // awaitCreations lets Close find all containers after create has failed. Compose creates several at once, and does not wait for the others
