@@ -12,15 +12,13 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 )
 
 // This file keeps the addresses of a private copy. By itself, the engine gives a container the lowest free address at each start, also at
 // one by its restart policy. Any fault that ends two containers could then swap their addresses.
 
-// Settle gives each container of a project that has not started its names and a lasting address in each of its networks. If this fails on
-// Podman, the error wraps harness.ErrUnsupported.
+// Settle gives each container of a project that has not started its names and a lasting address in each of its networks.
 func Settle(ctx context.Context, project string, networks []containers.Network) error {
 	_, err := withEngine(ctx, func(e *engine) (any, error) {
 		replicas, others, err := e.created(ctx, Adoption{Project: project})
@@ -30,14 +28,9 @@ func Settle(ctx context.Context, project string, networks []containers.Network) 
 		slices.SortFunc(replicas, func(a, b container.InspectResponse) int { return strings.Compare(a.Name, b.Name) })
 
 		for _, n := range networks {
-			err := e.settle(ctx, n, slices.Concat(replicas, others))
-			if err == nil {
-				continue
+			if err := e.settle(ctx, n, slices.Concat(replicas, others)); err != nil {
+				return nil, fmt.Errorf("docker: fix the addresses in the network %s: %w", n.Name, late(err))
 			}
-			if podman, _ := e.isPodman(ctx); podman {
-				err = fmt.Errorf("%w on Podman: %w", harness.ErrUnsupported, err)
-			}
-			return nil, fmt.Errorf("docker: fix the addresses in the network %s: %w", n.Name, late(err))
 		}
 		return nil, nil
 	})

@@ -62,7 +62,7 @@ func (c *Containers) createDouble(ctx context.Context, name string, found contai
 		config.Hostname = ""
 	}
 
-	host := *found.HostConfig
+	host := hostConfigLike(found)
 	host.RestartPolicy = container.RestartPolicy{}
 	host.PortBindings = nil
 

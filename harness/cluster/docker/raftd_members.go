@@ -142,7 +142,7 @@ func (c *Containers) createRaftd(ctx context.Context, name, modelID string, port
 	labels := c.memberLabels(model, cmp.Or(raftd.Flag("data"), containers.RaftdVolume), place)
 	maps.Copy(config.Labels, labels)
 
-	host := *model.HostConfig
+	host := hostConfigLike(model)
 	host.RestartPolicy = container.RestartPolicy{}
 	host.PortBindings = network.PortMap{clientPort: {c.engine.binding()}}
 	host.Binds = nil

@@ -136,7 +136,7 @@ func ownVolumes(n container.InspectResponse, nodes, others []container.InspectRe
 // replace creates a container like `old` in which the agent mounts a disk over the volumes, and then starts the program as its user.
 func (c *Containers) replace(ctx context.Context, old container.InspectResponse, volumes []string) error {
 	config := old.Config
-	hc := old.HostConfig
+	hc := new(hostConfigLike(old))
 	name := strings.TrimPrefix(old.Name, "/")
 
 	config.Cmd = diskCommand(old, volumes)
@@ -173,6 +173,22 @@ func (c *Containers) replace(ctx context.Context, old container.InspectResponse,
 		return err
 	}
 	return c.giveDiskAgent(ctx, id)
+}
+
+// hostConfigLike returns the settings of a container in the form that creates another one. Podman reports some in a form of its own.
+func hostConfigLike(found container.InspectResponse) container.HostConfig {
+	host := *found.HostConfig
+	host.Ulimits = nil
+	for _, limit := range found.HostConfig.Ulimits {
+		name := strings.ToLower(strings.TrimPrefix(limit.Name, "RLIMIT_"))
+		host.Ulimits = append(host.Ulimits, &container.Ulimit{Name: name, Soft: limit.Soft, Hard: limit.Hard})
+	}
+
+	networks := slices.Sorted(maps.Keys(found.NetworkSettings.Networks))
+	if host.NetworkMode == network.NetworkBridge && len(networks) > 0 { // Podman names the driver
+		host.NetworkMode = container.NetworkMode(networks[0])
+	}
+	return host
 }
 
 // createIn creates a container in several networks. Before API 1.44, a new container can have only one.
