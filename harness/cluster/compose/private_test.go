@@ -123,7 +123,7 @@ func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
 		`network_mode: shop_default`:                            "network_mode",
 		`network_mode: host`:                                    "host network",
 		`network_mode: "container:vpn"`:                         "outside the project",
-		`network_mode: bridge`:                                  "shared bridge",
+		`network_mode: bridge`:                                  "",
 		`network_mode: "pasta:--map-gw"`:                        "network_mode",
 		`network_mode: none`:                                    "",
 	} {

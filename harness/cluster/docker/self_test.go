@@ -1,13 +1,10 @@
 package docker
 
 import (
-	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
-
-	"raftlab/internal/backend/containers"
 )
 
 func TestTheLabFindsItsOwnContainer(t *testing.T) {
@@ -37,17 +34,5 @@ func TestTheLabFindsItsOwnContainer(t *testing.T) {
 		if got := selfAmong(c.running, c.mountinfo); got != c.want {
 			t.Errorf("%s, the lab finds %+v, want %+v", name, got, c.want)
 		}
-	}
-}
-
-type holdsAll struct{ containers.Listener }
-
-func (holdsAll) See(containers.Piece) bool { return true }
-
-func TestTheTapHidesOnlyTheConnectionsOfTheLab(t *testing.T) {
-	lab, service := netip.MustParseAddrPort("10.0.0.2:999"), netip.MustParseAddrPort("10.0.0.3:999")
-	l := withoutClient{holdsAll{}, []netip.Addr{lab.Addr()}}
-	if l.See(containers.Piece{Client: lab}) || !l.See(containers.Piece{Client: service}) {
-		t.Error("want the listener to see the service, and not the lab")
 	}
 }
