@@ -149,12 +149,19 @@ type write struct {
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
 // The header Idempotency-Since needs the format level 2, a transaction the level 3, a ttl or a counter the level 4, a
-// renewal the level 5, the deletion of a prefix the level 6, and the mark of a lock the level 8.
+// renewal the level 5, the deletion of a prefix the level 6, the mark of a lock the level 8, and its protection the level 9.
 func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	if level >= 8 { // a snapshot must keep the roles, which decide what deleteTreeWithALock deletes
 		c.putExpiring("tree/marked/holder", `{"token":0}`, map[string]string{"Raft-Lock": "true"})
 		c.putExpiring("tree/marked/data", `{"token":0}`, nil)
+	}
+
+	if level >= 9 { // a snapshot must keep the refusal in its session
+		r, err := c.ask(0, http.MethodPut, "/v1/kv/tree/marked/holder", map[string]string{"Idempotency-Key": "refused"}, []byte("data"))
+		if err != nil || r.Status != http.StatusConflict {
+			c.t.Fatalf("PUT over a lock: status %d, %s, %v", r.Status, r.Body, err)
+		}
 	}
 
 	types := []string{"text/plain", "application/json", "application/octet-stream"}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/node/internal/lockqueue"
 )
 
 // answer is a reply that the client has read completely.
@@ -46,6 +48,7 @@ func (a *answer) value() Value {
 	v := Value{Data: a.body, ContentType: storedType, Version: versionOf(a.header.Get("Etag"))}
 	v.TTL = a.milliseconds("Raft-Ttl-Ms")
 	v.ExpiresIn = a.milliseconds("Raft-Expires-In-Ms")
+	v.IsLock = a.header.Get(lockqueue.HeaderLock) == "true"
 	return v
 }
 
@@ -126,11 +129,11 @@ func (a *answer) isFinal(err error) bool {
 	return a.status >= 400 && a.status < 500
 }
 
-// refusesTxn reports whether the state machine has refused a transaction, for the size of its reads or for an add. It gives every attempt this
-// answer.
+// refusesTxn reports whether the state machine has refused a write, for the size of its reads, for an add or for a lock. It gives every
+// attempt this answer.
 func (a *answer) refusesTxn() bool {
 	var e *Error
-	refused := a.status == http.StatusRequestEntityTooLarge || a.status == http.StatusConflict && errors.As(a.err(), &e) && e.Code == "not_a_number"
+	refused := a.status == http.StatusRequestEntityTooLarge || a.status == http.StatusConflict && errors.As(a.err(), &e) && (e.Code == "not_a_number" || e.Code == "key_is_lock")
 	return refused && a.fromNode() && a.header.Get("Raft-Index") != ""
 }
 

@@ -217,6 +217,9 @@ type Value struct {
 	// ExpiresIn is the time that the key has left, or up to half a second more. Get, List and Txn set this field. It is zero if the key
 	// does not expire, or the node runs a release that does not tell.
 	ExpiresIn time.Duration
+	// IsLock means that the key is a contender of a lock or an election. Every read sets this field, and writes ignore it. A write to such a
+	// key fails with the code "key_is_lock"; to break the lock, delete the key.
+	IsLock bool
 }
 
 // storedValue is a key with its value in a reply.
@@ -226,6 +229,7 @@ type storedValue struct {
 	ContentType string `json:"content_type"`
 	TTL         int64  `json:"ttl_ms"`
 	ExpiresIn   int64  `json:"expires_in_ms"`
+	Lock        bool
 	Value       *string
 	Base64      []byte
 }
@@ -233,6 +237,7 @@ type storedValue struct {
 func (s *storedValue) value() Value {
 	v := Value{Data: s.Base64, ContentType: s.ContentType, Version: s.Version, TTL: time.Duration(s.TTL) * time.Millisecond}
 	v.ExpiresIn = time.Duration(s.ExpiresIn) * time.Millisecond
+	v.IsLock = s.Lock
 	if s.Value != nil {
 		v.Data = []byte(*s.Value)
 	}
@@ -286,7 +291,9 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 		w.contentType = "application/octet-stream"
 	}
 	w.header = http.Header{"Prefer": {"return=minimal"}} // the reply need not repeat the value (RFC 7240 §4.2)
-	w.header.Set(lockqueue.HeaderLock, "false")
+	if slices.Contains(conditions, IfAbsent()) {         // such a write could be taken for a contender, and cannot break a lock
+		w.header.Set(lockqueue.HeaderLock, "false")
+	}
 	w.query = url.Values{}
 	if v.TTL != 0 {
 		w.query.Set("ttl", v.TTL.String())

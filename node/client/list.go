@@ -15,13 +15,14 @@ import (
 
 // Entry is a key of a listing.
 type Entry struct {
-	Key   string
-	Value Value // with ListOptions.KeysOnly, it has all fields except Data
-	Size  int   // of the value, in bytes
-	// IsLock means that the key is a contender of a lock or an election. A write to it breaks the lock.
-	IsLock bool
-	// IsPrefix means that Key ends with ListOptions.Delimiter, and stands for all keys that begin with it. The other fields are then empty.
+	Key    string
+	Value  Value // with ListOptions.KeysOnly, it has all fields except Data
+	Size   int   // of the value, in bytes
+	IsLock bool  // as in Value
+	// IsPrefix means that Key ends with ListOptions.Delimiter, and stands for all keys that begin with it. Value and Size are then empty.
 	IsPrefix bool
+	// Cursor, in WatchOptions.Cursor, begins a watch with the first change after the state of the listing. All entries have the same one.
+	Cursor string
 }
 
 // List yields the keys that begin with prefix, in sorted order and with their values. All of them show one state, which has every write that
@@ -29,8 +30,8 @@ type Entry struct {
 // delete keys.
 //
 // The only error comes last. Its code is "list_changed" if keys that the loop has not reached have changed, and no node has their former
-// state: the node has failed, a page has taken the loop more than five minutes, or megabytes of such keys were replaced. To go on in the
-// current state, begin a new listing with ListOptions.After.
+// state any more: it takes megabytes of changes, or a restart of all nodes. To go on in the current state, begin a new listing with
+// ListOptions.After. The loop may end early, and may take any time.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.ListWith(ctx, ListOptions{Prefix: prefix})
 }
@@ -54,7 +55,7 @@ const pageSizeMax = 1000
 // listChanged is the code with which a node refuses a page that may differ from the state of the first one.
 const listChanged = "list_changed"
 
-// headerListing asks a node to keep the state of a first page. Each later request repeats this header of the page before it.
+// headerListing lets a node continue a listing whose old versions it lacks. Each later request repeats this header of the page before it.
 const headerListing = "Raft-Listing"
 
 // ListWith is List with options.
@@ -88,26 +89,25 @@ func (c *Client) ListWith(ctx context.Context, o ListOptions) iter.Seq2[Entry, e
 	}
 }
 
-// pageTriesMax is how often a listing asks for a page until the node that keeps its state answers. Another node answers if this one is busy,
-// has lost a connection, or is behind a load balancer.
+// pageTriesMax is how often a listing asks for a page until a node has its state. A load balancer may choose the same node several times.
 const pageTriesMax = 32
 
-// readPageAfter reads a page from the node that has sent the previous one, if it can. `previous` is nil for a first page.
+// readPageAfter reads a page. It prefers the node that has sent the previous one, which keeps the versions ahead of this reader for longest.
+// `previous` is nil for a first page.
 func (c *Client) readPageAfter(ctx context.Context, w *call, previous *answer) (page, error) {
 	if previous == nil {
 		return c.readPage(ctx, w)
 	}
 
-	for try := 1; ; try++ {
-		w.firstNode = &previous.node
-		p, err := c.readPage(ctx, w)
-		if !hasCode(err, listChanged) || p.answer == nil || try == pageTriesMax {
-			return p, err
+	for try := uint32(0); ; try++ {
+		w.firstNode = new((previous.node + try) % uint32(len(c.nodes)))
+		isDown := try > 0 && recent(&c.silent[*w.firstNode])
+		if isDown {
+			w.firstNode = nil
 		}
 
-		hasLostState := p.answer.servedBy() == previous.servedBy()
-		isDown := try > 1 && recent(&c.silent[previous.node])
-		if hasLostState || isDown {
+		p, err := c.readPage(ctx, w)
+		if !hasCode(err, listChanged) || try+1 == pageTriesMax {
 			return p, err
 		}
 	}
@@ -139,7 +139,7 @@ type page struct {
 func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 	a, err := c.retry(ctx, w)
 	if err != nil {
-		return page{answer: a}, err
+		return page{}, err
 	}
 
 	var reply struct {
@@ -147,11 +147,11 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 			storedValue
 			ETag string
 			Size int
-			Lock *bool // nil for a permanent key, and from a node of the previous release
 		}
 		Prefixes []string
 		Next     string
 		Index    Version
+		Cursor   string
 		Ahead    int
 	}
 	err = json.Unmarshal(a.body, &reply)
@@ -165,16 +165,10 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 		if k.Version == 0 {
 			return page{}, noVersion(k.Key)
 		}
-		e := Entry{Key: k.Key, Value: k.value(), Size: k.Size}
-		if k.Lock != nil {
-			e.IsLock = *k.Lock
-		} else {
-			e.IsLock = tokenOf(e.Value) != 0 && strings.Contains(e.Key, "/") // as that release decides
-		}
-		entries = append(entries, e)
+		entries = append(entries, Entry{Key: k.Key, Value: k.value(), Size: k.Size, IsLock: k.Lock, Cursor: reply.Cursor})
 	}
 	for _, prefix := range reply.Prefixes {
-		entries = append(entries, Entry{Key: prefix, IsPrefix: true})
+		entries = append(entries, Entry{Key: prefix, IsPrefix: true, Cursor: reply.Cursor})
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	return page{entries: entries, next: reply.Next, index: reply.Index, ahead: reply.Ahead, answer: a}, nil

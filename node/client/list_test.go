@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -106,7 +105,7 @@ func TestAListingAfterAKeyDoesNotDependOnAnAbandonedOne(t *testing.T) {
 	}
 }
 
-func TestAListingGoesOnAtAnotherNodeOnlyIfTheKeysAheadAreUnchanged(t *testing.T) {
+func TestAListingGoesOnAtAnotherNodeAlthoughKeysAheadHaveChanged(t *testing.T) {
 	testenv.Long(t)
 	nodes := prepare(t)
 	for i := range nodes.processes {
@@ -114,27 +113,39 @@ func TestAListingGoesOnAtAnotherNodeOnlyIfTheKeysAheadAreUnchanged(t *testing.T)
 	}
 	c := connect(t, nodes.addresses...)
 	plant(t, c, "a/", 3, "old")
-	plant(t, c, "b/", 3, "old")
 
-	begin := func(prefix string) func() (client.Entry, error, bool) {
-		reader := connect(t, nodes.addresses...) // its first request goes to the first node
-		next, stop := iter.Pull2(reader.ListWith(within(t), client.ListOptions{Prefix: prefix, PageSize: 1}))
-		t.Cleanup(stop)
-		_, _, _ = next()
-		return next
-	}
-	unchanged, changed := begin("a/"), begin("b/")
-	transact(t, c, client.OpDelete("a/000000"), client.OpPut("a/0000005", client.Value{}), client.OpDelete("b/000002"))
+	reader := connect(t, nodes.addresses...) // its first request goes to the first node
+	next, stop := iter.Pull2(reader.ListWith(within(t), client.ListOptions{Prefix: "a/", PageSize: 1}))
+	defer stop()
+	_, _, _ = next()
+	transact(t, c, client.OpDeletePrefix("a/"), client.OpPut("a/0000005", client.Value{}))
 	nodes.kill(0)
-	transact(t, c, client.OpDelete("none")) // the other nodes have a leader again, and have applied the changes
 
-	e, err, _ := unchanged()
-	if err != nil || e.Key != "a/000001" {
-		t.Errorf("the listing goes on with %q and the error %v, want a/000001", e.Key, err)
+	for _, want := range []string{"a/000001", "a/000002"} {
+		e, err, _ := next()
+		if err != nil || e.Key != want {
+			t.Errorf("the listing goes on with %q and the error %v, want %s", e.Key, err, want)
+		}
 	}
-	_, err, _ = changed()
-	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "list_changed" {
-		t.Errorf("the listing whose last key is gone has the error %v, want list_changed", err)
+}
+
+func TestAWatchFromAListingBeginsWithTheFirstChangeAfterIt(t *testing.T) {
+	c := connect(t, sharedNode(t))
+	plant(t, c, "followed/", 3, "old")
+	var cursor string
+	for e, err := range c.ListWith(within(t), client.ListOptions{Prefix: "followed/", PageSize: 1}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		cursor = e.Cursor
+		transact(t, c, client.OpDelete(e.Key))
+	}
+
+	for event, err := range c.WatchWith(within(t), client.WatchOptions{Prefix: "followed/", Cursor: cursor}) {
+		if err != nil || event.Reset || len(event.Changes) != 1 || event.Changes[0].Key != "followed/000000" {
+			t.Errorf("the first event is %+v with the error %v, want the first deletion", event, err)
+		}
+		break
 	}
 }
 

@@ -263,3 +263,36 @@ func TestALockHasItsTokenBehindAProxyThatDropsTheETag(t *testing.T) {
 		t.Errorf("the token is %d, want %d", lease.Token(), key.Value.Version)
 	}
 }
+
+func TestEveryReadShowsWhetherAKeyIsALock(t *testing.T) {
+	c, ctx := connect(t, sharedNode(t)), within(t)
+	lease, err := c.TryLock(ctx, "marks", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lease.Release(ctx)
+	transact(t, c, client.OpPut("marks/~data", client.Value{Data: []byte(`{"token":0}`), TTL: time.Hour}))
+
+	entries, err := collect(c.List(ctx, "marks/"))
+	if err != nil || len(entries) != 2 {
+		t.Fatalf("the listing has %d of 2 keys, and the error %v", len(entries), err)
+	}
+	for _, e := range entries {
+		got, _ := c.Get(ctx, e.Key)
+		shown := map[string]bool{"List": e.IsLock, "the value of List": e.Value.IsLock, "Get": got.IsLock}
+		for name, write := range map[string][]client.Op{"a reading Txn": nil, "a writing Txn": {client.OpDelete("none")}} {
+			done, err := c.Txn(ctx, client.Txn{Then: append([]client.Op{client.OpGet(e.Key)}, write...)})
+			shown[name] = err == nil && done.Results[0].Value.IsLock
+		}
+		for event, err := range c.WatchKey(ctx, e.Key) {
+			shown["Watch"] = err == nil && event.Changes[0].IsLock
+			break
+		}
+
+		for read, isLock := range shown {
+			if isLock != (e.Key != "marks/~data") {
+				t.Errorf("%s shows %s with IsLock %v", read, e.Key, isLock)
+			}
+		}
+	}
+}

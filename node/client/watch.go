@@ -33,6 +33,7 @@ type Event struct {
 type Change struct {
 	Key     string
 	Value   Value // empty for a delete
+	IsLock  bool  // as in Value
 	Deleted bool
 	Expired bool // the key was deleted because its TTL was over
 	Renewed bool // only the TTL has begun anew; see WatchOptions.Renewals
@@ -69,7 +70,7 @@ func onlyChanges(events iter.Seq2[Event, error]) iter.Seq2[Event, error] {
 // WatchOptions describe a watch. The zero value watches all keys.
 type WatchOptions struct {
 	Prefix, Key string // at most one of them
-	Cursor      string // continue after the event with this cursor, instead of beginning with the state
+	Cursor      string // continue after the event or the listing with this cursor, instead of beginning with the state
 	Renewals    bool   // also yield each Renew, as a change
 	// Progress, if not zero, asks for an event without changes after each such time of silence. It is from 100 ms to a minute.
 	Progress time.Duration
@@ -298,7 +299,7 @@ func (s *stream) read(from *bufio.Reader) error {
 			if c.Version == 0 && !c.Deleted {
 				return noVersion(c.Key)
 			}
-			changes = append(changes, Change{Key: c.Key, Value: c.value(), Deleted: c.Deleted, Expired: c.Expired, Renewed: c.Renewed})
+			changes = append(changes, Change{Key: c.Key, Value: c.value(), IsLock: c.Lock, Deleted: c.Deleted, Expired: c.Expired, Renewed: c.Renewed})
 		}
 		switch {
 		case line.Type == "end":

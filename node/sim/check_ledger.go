@@ -89,6 +89,8 @@ type version struct {
 	keepTTL bool
 	isData  bool // its write has declared that it is no lock
 	expired bool
+
+	isGuarded bool // its write had kv.Head.Guarded
 }
 
 func newLedger(keysMax int) ledger {

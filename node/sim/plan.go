@@ -274,7 +274,7 @@ memory-full memory-checked snapshot-taken-during-a-transfer
 key-expired tick-of-a-deposed-leader time-of-a-key-went-on-after-an-election add-refused
 watch-reset-start watch-reset-history_gone watch-state-checked watch-change-checked watch-progress-checked
 prefix-checked prefix-retry-met-newer-keys watch-reset-prefix_deleted watch-state-met-a-deleted-prefix
-prefix-kept-a-lock retry-refused-other-token retry-refused-by-its-trace
+prefix-kept-a-lock write-to-a-lock-refused retry-refused-other-token retry-refused-by-its-trace
 `)
 
 func (w *world) mark(name string) {

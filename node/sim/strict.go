@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"raftlab/node/internal/kv"
 	"raftlab/raft"
@@ -26,6 +27,10 @@ func (x *call) chooseStrict() {
 	c.Explicit = x.id%3 == 0 && (c.Strict || x.txn != nil)
 	c.Strict = c.Strict || c.Explicit
 	c.Lock = c.Explicit && x.id%9 != 0
+
+	// Half of the explicit calls on trees are guarded.
+	c.Guarded = c.Explicit && x.id%2 == 1 && x.txn != nil && strings.HasPrefix(x.key, "p/")
+	c.Break = c.Guarded && x.id%27 == 9
 }
 
 // changeToken lets the next attempt come from another caller.
@@ -72,4 +77,34 @@ const contenderValue = `{"token":0}`
 func (l *ledger) inLock(key string, at raft.Index) bool {
 	v := l.valueAt(key, at)
 	return v.value == contenderValue && !v.isData && l.ttlOf(key) != 0
+}
+
+// contention is what a key is to the locks.
+type contention struct{ inLock, isGuarded bool }
+
+// refusedStep returns the position of the first Put that would drop the token of a contender, from 1, or 0. No client stores a token.
+func (l *ledger) refusedStep(t *kv.Txn, steps []kv.Step, at raft.Index) int {
+	written := map[string]contention{}
+	for i, s := range steps {
+		old, changed := written[s.Key]
+		if !changed {
+			old = contention{l.inLock(s.Key, at), l.valueAt(s.Key, at).isGuarded}
+		}
+
+		switch {
+		case s.Op == kv.Put && old.inLock && (t.Guarded || old.isGuarded) && !t.Break:
+			return i + 1
+		case s.Op == kv.Put:
+			written[s.Key] = contention{string(s.Value) == contenderValue && (t.Lock || !t.Explicit), t.Guarded}
+		case s.Op == kv.Delete:
+			written[s.Key] = contention{}
+		case s.Op == kv.DeletePrefix && !t.Strict:
+			for _, other := range steps {
+				if strings.HasPrefix(other.Key, s.Key) {
+					written[other.Key] = contention{}
+				}
+			}
+		}
+	}
+	return 0
 }

@@ -128,6 +128,8 @@ func (w *world) learn(x *call) {
 		return
 	case x.answer.Txn.NotANumber > 0:
 		w.mark("add-refused")
+	case x.answer.Refusal != 0:
+		w.mark("write-to-a-lock-refused")
 	case x.answer.Txn.Forgotten:
 		w.mark("transaction-result-forgotten")
 		return
@@ -169,6 +171,11 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 			return r
 		}
 	}
+	r.Txn.Refused = l.refusedStep(t, steps, at)
+	if r.Txn.Refused > 0 {
+		r.Refusal = kv.TokenDropped
+		return r
+	}
 	r.Done = true
 	for _, s := range steps {
 		old := l.valueAt(s.Key, at)
@@ -186,12 +193,14 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 			}
 			l.renew(s.Key, at)
 		case s.Op != kv.Get:
-			l.write(s.Key, version{index: at, here: s.Op == kv.Put, value: string(s.Value), ttl: s.TTL, keepTTL: s.KeepTTL, isData: t.Explicit && !t.Lock})
+			l.write(s.Key, version{index: at, here: s.Op == kv.Put, value: string(s.Value), ttl: s.TTL, keepTTL: s.KeepTTL,
+				isData: t.Explicit && !t.Lock, isGuarded: t.Guarded})
 			if s.Op == kv.Put {
 				result.ModIndex = at
 			}
 		case old.here:
 			result.ModIndex, result.Value, result.ContentType = old.index, []byte(old.value), "text/plain"
+			result.Lock = t.Guarded && l.inLock(s.Key, at)
 		}
 		if t.Explicit && (s.Op == kv.Get || s.Op == kv.Add) {
 			result.TTL = l.ttlOf(s.Key)

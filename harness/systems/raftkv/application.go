@@ -89,10 +89,16 @@ func (c *client) asApplication(ctx context.Context, op linearizability.Operation
 	}
 
 	call, calling := app.newCall(ctx, false, lockScript(op))
-	return call.complete(app.withoutLeftovers(ctx, func() linearizability.Result {
+	result := app.withoutLeftovers(ctx, func() linearizability.Result {
 		defer call.end(ctx)
 		return locking[op.Kind](app, calling, op)
-	}))
+	})
+
+	isFencedOff := op.Kind == workload.FencedWrite && result.Got != nil && *result.Got == "false"
+	if isFencedOff {
+		app.report(c.tryToReturn(ctx, op))
+	}
+	return call.complete(result)
 }
 
 // newApplication gives half of the clients all nodes, as users do. The others know only their node, so that they stay with it in a fault.

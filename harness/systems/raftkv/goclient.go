@@ -69,6 +69,8 @@ func (r *request) settle(err error) error {
 		return nil
 	case e != nil && e.Code == "list_changed": // a mishap has moved the listing to a node without its state
 		r.isProvoked = true
+	case e != nil && e.Code == keyIsLock:
+		r.isProvoked = true
 	}
 	return failure{attempt.Failed("%v", err)}
 }

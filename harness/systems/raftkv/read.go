@@ -105,7 +105,7 @@ type page struct {
 // pagePause gives other clients the time to change a tree between two pages.
 const pagePause = 3*time.Millisecond + 17
 
-// list reads a tree or a level. If a later page fails, as after a change of its keys, list begins again with a single page.
+// list reads a tree or a level. If a later page fails, as at a node that has just restarted, list begins again with a single page.
 func (r *request) list(ctx context.Context, step calls.Step, inPages bool) error {
 	r.query.Set("prefix", r.prefix+step.Key)
 	r.query.Set("values", "true")
@@ -114,6 +114,9 @@ func (r *request) list(ctx context.Context, step calls.Step, inPages bool) error
 	}
 	if inPages {
 		r.query.Set("limit", strconv.Itoa(1+r.routes.IntN(2)))
+	}
+	if inPages && r.routes.IntN(2) == 0 {
+		r.header.Set("Raft-Listing", "new")
 	}
 
 	a, err := r.send(ctx, http.MethodGet, "/v1/kv", "", nil)
@@ -138,6 +141,9 @@ func (r *request) list(ctx context.Context, step calls.Step, inPages bool) error
 			break
 		}
 
+		if cursor := a.Header.Get("Raft-Listing"); cursor != "" {
+			r.header.Set("Raft-Listing", cursor)
+		}
 		a, err = r.nextPage(ctx, p)
 		r.result = first
 		if err != nil {
@@ -145,6 +151,7 @@ func (r *request) list(ctx context.Context, step calls.Step, inPages bool) error
 			r.query.Del("at")
 			r.query.Del("limit")
 			r.header.Del("Raft-Tree-Size")
+			r.header.Del("Raft-Listing")
 			r.result.ServedBy = ""
 			return r.list(ctx, step, false)
 		}
@@ -173,11 +180,11 @@ func (r *request) addPage(keys map[string]calls.Item, p page) error {
 // pageTimeout leaves the time for a second list if the node of a page has a fault.
 const pageTimeout = 150*time.Millisecond + 29
 
-// nextPage sometimes asks another node, as a client behind a load balancer does.
+// nextPage often asks another node, as a client behind a load balancer does.
 func (r *request) nextPage(ctx context.Context, last page) (answer, error) {
 	time.Sleep(pagePause)
 	node := r.client.node
-	if r.routes.IntN(3) == 0 {
+	if r.routes.IntN(3) > 0 {
 		nodes := r.client.system.nodes()
 		node = nodes[r.routes.IntN(len(nodes))]
 	}

@@ -26,6 +26,8 @@ func (s situation) mayWrite() bool   { return s.Method != http.MethodGet }
 func (s situation) isNextPage() bool { return s.URL.Query().Has("at") }
 func (s situation) isKeyed() bool    { return s.Header.Get("Idempotency-Key") != "" }
 
+func (s situation) mayMeetLock() bool { return s.mayWrite() && s.Header.Get("Raft-Lock") != "false" }
+
 func (s situation) isForgettable() bool { return s.isKeyed() && s.mayForgetKey }
 
 // mayBeTooLarge includes every transaction, because the values that it reads have a limit too.
@@ -37,7 +39,7 @@ func (s situation) getsKey() bool {
 
 func (s situation) isConditional() bool {
 	hasHeader := s.Header.Get("If-Match") != "" || s.Header.Get("If-None-Match") != ""
-	return hasHeader || s.isTxn() || strings.HasPrefix(s.URL.Path, "/v1/renew/")
+	return hasHeader || s.Header.Get("Raft-Lock") == "true" || s.isTxn() || strings.HasPrefix(s.URL.Path, "/v1/renew/")
 }
 
 // allowedErrors has the errors that a valid request can get. Whether a node may be unavailable at all depends on the faults in force, which
@@ -53,6 +55,7 @@ var allowedErrors = []struct {
 	{404, []string{"key_not_found"}, situation.getsKey},
 	{408, []string{"slow_body"}, situation.mayWrite},
 	{409, []string{"not_a_number"}, situation.isTxn},
+	{409, []string{keyIsLock}, situation.mayMeetLock},
 	{409, []string{"list_changed"}, situation.isNextPage},
 	{409, []string{"idempotency_key_forgotten"}, situation.isForgettable},
 	{412, []string{"condition_failed"}, situation.isConditional},

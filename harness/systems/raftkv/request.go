@@ -222,13 +222,16 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 	return a, f
 }
 
-const notANumber = "not_a_number"
+const (
+	notANumber = "not_a_number"
+	keyIsLock  = "key_is_lock"
+)
 
 var (
 	// answeringErrors are results of the state machine, with a log index.
 	answeringErrors = []string{"key_not_found", "condition_failed", "idempotency_key_reused", notANumber}
-	// limitErrors show that the load has reached a documented limit.
-	limitErrors = []string{"idempotency_key_forgotten", "too_large"}
+	// limitErrors show that the load has reached a documented limit, or the key of a lock.
+	limitErrors = []string{"idempotency_key_forgotten", "too_large", keyIsLock}
 )
 
 func (r *request) check(reply *http.Response, body []byte) {

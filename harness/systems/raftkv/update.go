@@ -104,6 +104,8 @@ func (r *request) send(ctx context.Context, method, route, key string, body []by
 	r.reply.Route = method + " " + strings.TrimSuffix(route, "/")
 	if slices.ContainsFunc(slices.Concat(r.Then, r.Else), writesLock) {
 		r.header.Set("Raft-Lock", "true")
+	} else if r.Writes() && r.op.ID%2 == 0 { // the others are refused if they meet a lock
+		r.header.Set("Raft-Lock", "false")
 	}
 	a, err := r.fetch(ctx, r.client.node, method, route+key, body)
 	if err != nil {

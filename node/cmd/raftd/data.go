@@ -29,12 +29,14 @@ type shown struct {
 	Base64      []byte         `json:"base64,omitempty"`
 	TTL         int64          `json:"ttl_ms,omitempty"`
 	ExpiresIn   int64          `json:"expires_in_ms,omitempty"`
+	Lock        bool           `json:"lock,omitempty"`
 	Deleted     bool           `json:"deleted,omitempty"`
 	Expired     bool           `json:"expired,omitempty"`
 }
 
 func show(key string, v client.Value) shown {
 	s := shown{Key: key, Version: v.Version, ContentType: v.ContentType, TTL: v.TTL.Milliseconds(), ExpiresIn: v.ExpiresIn.Milliseconds()}
+	s.Lock = v.IsLock
 	if utf8.Valid(v.Data) {
 		s.Value = new(string(v.Data))
 	} else {

@@ -37,8 +37,8 @@ func TestAListPrintsOneStateOfATreeThatIsReplacedBetweenItsPages(t *testing.T) {
 		if r.URL.Query().Has("after") {
 			transact(client.OpDeletePrefix("shop/"), client.OpPut("shop/new", client.Value{}))
 		}
-		if forgets.Load() {
-			r.Header.Del("Raft-Listing")
+		if forgets.Load() && r.URL.Query().Has("at") {
+			r.Header.Set("Raft-Listing", "1-1-1") // no node has the state of another cluster
 		}
 		toNode.ServeHTTP(w, r)
 	}))

@@ -16,45 +16,53 @@ import (
 	"raftlab/internal/testenv"
 )
 
+var proxyArgs = map[string][]string{"nginx": {"-g", "daemon off; error_log stderr;", "-c"}, "haproxy": {"-f"}}
+
+// startProxy starts three nodes, and a proxy with its file from deploy/proxies.
+func startProxy(t *testing.T, name string) (proxy *member, nodes []*member) {
+	if _, err := exec.LookPath(name); err != nil {
+		testenv.Require(t, errors.New(name+" is not installed"))
+	}
+	files, err := filepath.Glob("../../deploy/proxies/" + name + ".*")
+	if err != nil || len(files) != 1 {
+		t.Fatalf("found the configurations %v, want one: %v", files, err)
+	}
+	text, err := os.ReadFile(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes = cluster(t, 3)
+	proxy = &member{t: t, address: freeAddress(t)}
+	config := strings.Replace(string(text), "127.0.0.1:8080", proxy.address, 1)
+	for i, n := range nodes {
+		config = strings.Replace(config, fmt.Sprint("127.0.0.1:800", i+1), n.address, 1)
+	}
+	dir := t.TempDir()
+	if name == "nginx" {
+		config = "pid " + dir + "/pid;\n" + config
+	}
+	file := filepath.Join(dir, "config")
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	proxy.cmd = exec.Command(name, append(proxyArgs[name], file)...)
+	proxy.cmd.Stderr = &proxy.stderr
+	proxy.run()
+	t.Cleanup(func() { // SIGKILL would leave the workers of nginx running
+		proxy.signal(syscall.SIGTERM)
+		proxy.cmd.Wait() // the exit code does not matter
+	})
+	return proxy, nodes
+}
+
 // Each proxy must pass the largest value, survive the loss of a node, never send a write to a second node, and keep an EventSource trying.
 func TestTheProxyConfigurationsWork(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	for name, args := range map[string][]string{"nginx": {"-g", "daemon off; error_log stderr;", "-c"}, "haproxy": {"-f"}} {
+	for name := range proxyArgs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(name); err != nil {
-				testenv.Require(t, errors.New(name+" is not installed"))
-			}
-			files, err := filepath.Glob("../../deploy/proxies/" + name + ".*")
-			if err != nil || len(files) != 1 {
-				t.Fatalf("found the configurations %v, want one: %v", files, err)
-			}
-			text, err := os.ReadFile(files[0])
-			if err != nil {
-				t.Fatal(err)
-			}
-			nodes := cluster(t, 3)
-			proxy := &member{t: t, address: freeAddress(t)}
-			config := strings.Replace(string(text), "127.0.0.1:8080", proxy.address, 1)
-			for i, n := range nodes {
-				config = strings.Replace(config, fmt.Sprint("127.0.0.1:800", i+1), n.address, 1)
-			}
-			dir := t.TempDir()
-			if name == "nginx" {
-				config = "pid " + dir + "/pid;\n" + config
-			}
-			file := filepath.Join(dir, "config")
-			if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			proxy.cmd = exec.Command(name, append(args, file)...)
-			proxy.cmd.Stderr = &proxy.stderr
-			proxy.run()
-			t.Cleanup(func() { // SIGKILL would leave the workers of nginx running
-				proxy.signal(syscall.SIGTERM)
-				proxy.cmd.Wait() // the exit code does not matter
-			})
+			proxy, nodes := startProxy(t, name)
 			value := strings.Repeat("v", 1<<20)
 			write := func(key string) {
 				t.Helper()

@@ -49,8 +49,8 @@ const (
 	// Latest is the level of this build.
 	Latest = Guarded
 	// Previous is the level that the leader assumes for a member whose level it has never learned. It is that of the previous
-	// release. It must stay below Explicit, which nodes try by themselves: they would shut out a member that is down during an upgrade.
-	Previous = Strict
+	// release. It must stay below Guarded, which nodes try by themselves: they would shut out a member that is down during an upgrade.
+	Previous = Explicit
 )
 
 // Header is the HTTP header in which nodes tell each other their level.

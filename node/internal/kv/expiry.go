@@ -159,6 +159,9 @@ func (i *Item) timersApart() int {
 // rolesStated returns 1 if the item has a role, which only format.Explicit can express. The item may be nil.
 func (i *Item) rolesStated() int { return int(oneIf(i.role() != roleUnstated)) }
 
+// rolesGuarded returns 1 if the item has roleGuarded, which only format.Guarded can express. The item may be nil.
+func (i *Item) rolesGuarded() int { return int(oneIf(i.role() == roleGuarded)) }
+
 // renew stores the result of Item.renewed, which is nil for a missing key.
 func (s *state) renew(key string, item *Item) {
 	if item != nil && item.timer != nil {
@@ -174,6 +177,7 @@ type timers struct {
 	waiting int           // timers that have not started
 	apart   int           // see Item.timersApart
 	stated  int           // timers with a role
+	guarded int           // timers with roleGuarded
 	now     time.Duration // the clock of the store; 0 without timers, so that such a state needs no newer format level
 }
 

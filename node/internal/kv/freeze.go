@@ -12,7 +12,7 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1, or 3 to 8
+//	magic     8  "raftlkv" and the version, 1, or 3 to 9
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
@@ -34,7 +34,8 @@ import (
 // The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
 // 4 only if it has a key that expires, or a session with TxnResult.NotANumber, 5 only if a key was renewed or has kept its TTL,
 // 6 only if it has a session with StepResult.Deleted, 7 only if it has a trace, or a session with a ClientKey or StepResult.Kept,
-// and 8 only if it has a key with a role, a trace with an owner, or a session with StepResult.TTL.
+// 8 only if it has a key with a role, a trace with an owner, or a session with StepResult.TTL, and 9 only if it has a key with roleGuarded,
+// or a session with Result.Refusal or StepResult.Lock.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -69,6 +70,8 @@ func (s *Store) freeze() *state {
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
 	switch {
+	case f.timers.guarded > 0, f.sessions.locks > 0:
+		return format.Guarded
 	case f.timers.stated > 0, f.sessions.ttls > 0, f.sessions.traces.haveOwners():
 		return format.Explicit
 	case f.sessions.named.Len() > 0, f.sessions.keeps > 0, f.sessions.traces.open.Len() > 0, len(f.sessions.traces.batches) > 0:

@@ -15,6 +15,19 @@ const (
 	roleUnstated role = iota
 	roleData
 	roleContender
+	// roleGuarded is a contender that a write with Head.Guarded has stored. It is protected from all writes, also from those without a head:
+	// no log below format.Guarded has such a key, so none replays differently.
+	roleGuarded
+)
+
+// LockRefusal says why a write did not take effect, although its conditions held: its lock would have had two holders. Zero means no refusal.
+type LockRefusal uint8
+
+const (
+	// TokenLost refuses a marked write with a token that its key does not have. The writer would overtake the holder.
+	TokenLost LockRefusal = iota + 1
+	// TokenDropped refuses a write that would take the token from a contender. The lock would pass on, and its holder would not know.
+	TokenDropped
 )
 
 func (i *Item) role() role {
@@ -37,19 +50,45 @@ func LockToken(key string, item *Item) uint64 {
 
 func (i *Item) storedToken() uint64 { return lockqueue.Token(i.Value, uint64(i.ModIndex), i.TTL()) }
 
-// roleOf returns the role of an expiring item that a command with this head writes over `old`, which may be nil. A contender stays one if
-// its new value stores its token.
+// roleOf returns the role of an expiring item that a command with this head writes over `old`, which may be nil.
 func (h Head) roleOf(key string, item, old *Item) role {
 	if !h.Explicit {
 		return roleUnstated
 	}
 
-	held := LockToken(key, old)
-	isDeclared := h.Lock || held != 0 && item.storedToken() == held
-	if isDeclared && lockqueue.HasContenderForm(key, item.Value) {
-		return roleContender
+	isContender := h.marks(key, item) || keepsToken(key, item, old)
+	switch {
+	case !isContender:
+		return roleData
+	case h.Guarded || old.role() == roleGuarded:
+		return roleGuarded
 	}
-	return roleData
+	return roleContender
+}
+
+// marks reports whether this head declares an item to be a contender.
+func (h Head) marks(key string, item *Item) bool {
+	return h.Lock && item.timer != nil && lockqueue.HasContenderForm(key, item.Value)
+}
+
+// keepsToken reports whether `old` is a contender, and the item that replaces it stores its token.
+func keepsToken(key string, item, old *Item) bool {
+	held := LockToken(key, old)
+	return held != 0 && item.storedToken() == held && lockqueue.HasContenderForm(key, item.Value)
+}
+
+// lockRefusal checks a command with this head that writes an item over `old`. Both may be nil: a delete is never refused.
+func (h Head) lockRefusal(key string, item, old *Item) LockRefusal {
+	isEnforced := h.Guarded || old.role() == roleGuarded
+	switch {
+	case item == nil || !isEnforced || keepsToken(key, item, old):
+		return 0
+	case h.marks(key, item) && !lockqueue.IsFirstValue(item.Value):
+		return TokenLost
+	case LockToken(key, old) != 0 && !h.Break:
+		return TokenDropped
+	}
+	return 0
 }
 
 // keeps reports whether a DeletePrefix of a transaction with this head leaves a key alone. The item may be nil.

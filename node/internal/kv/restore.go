@@ -205,6 +205,7 @@ func (r *snapshotReader) item(s *state, level format.Level) error {
 	}
 	s.timers.apart += item.timersApart()
 	s.timers.stated += item.rolesStated()
+	s.timers.guarded += item.rolesGuarded()
 	return nil
 }
 
@@ -232,7 +233,7 @@ func (r *snapshotReader) timer(s *state, level format.Level, key string, written
 		}
 		t.role = role(b[0])
 	}
-	if t.role > roleContender {
+	if t.role > roleGuarded {
 		return nil, r.damaged("key %q has the unknown role %d", key, t.role)
 	}
 	if t.written == 0 || t.written > s.at.Index {
@@ -267,12 +268,13 @@ func (r *snapshotReader) session(s *state, level format.Level) error {
 	n := &session{first: Result{Index: raft.Index(fields.number(8)), Term: raft.Term(fields.number(8))}}
 	flags := byte(fields.number(1))
 	n.first.Done, n.first.Existed = flags&resultDone != 0, flags&resultExisted != 0
+	n.first.Refusal = LockRefusal(flags >> resultRefusalShift)
 	n.first.Current = raft.Index(fields.number(8))
 	copy(n.fingerprint[:], fields.bytes(uint64(len(n.fingerprint))))
 	keyBytes := int(fields.number(1))
 	last, _, _ := s.sessions.byIndex.Max()
 	switch {
-	case flags != n.first.flags():
+	case flags != n.first.flags() || n.first.Refusal > TokenDropped:
 		return r.damaged("a session has unknown flags %08b", flags)
 	case n.first.Index <= last || n.first.Index > s.at.Index || n.first.Current > n.first.Index:
 		return r.damaged("a session has the index %d and the ModIndex %d, but the previous session has the index %d, and the snapshot ends at entry %d",

@@ -19,16 +19,18 @@ const (
 	resultDone    = 1 << 0
 	resultExisted = 1 << 1
 	resultRepeat  = 1 << 2
+
+	resultRefusalShift = 3 // the flags above have Result.Refusal, from format.Guarded on
 )
 
-// flags encodes the boolean fields of a Result, for messages and for the sessions in a snapshot.
+// flags encodes the boolean fields of a Result and its Refusal, for messages and for the sessions in a snapshot.
 func (r Result) flags() (flags byte) {
 	for i, set := range [...]bool{r.Done, r.Existed, r.Repeat} {
 		if set {
 			flags |= 1 << i
 		}
 	}
-	return flags
+	return flags | byte(r.Refusal)<<resultRefusalShift
 }
 
 // AppendResult appends the encoding of a Result, for the reply to another node. The encoding is: flags and error code (a
@@ -64,6 +66,6 @@ func (s *Store) DecodeResult(b []byte) (any, error) {
 	return Result{
 		Txn: txn, Index: raft.Index(word(2)), Term: raft.Term(word(10)), Current: raft.Index(word(18)),
 		Done: b[0]&resultDone != 0, Existed: b[0]&resultExisted != 0, Repeat: b[0]&resultRepeat != 0,
-		Err: resultErrors[b[1]],
+		Err: resultErrors[b[1]], Refusal: LockRefusal(b[0] >> resultRefusalShift),
 	}, nil
 }

@@ -94,6 +94,7 @@ type sessions struct {
 	deletes int // number of sessions with StepResult.Deleted
 	keeps   int // number of sessions with StepResult.Kept
 	ttls    int // number of sessions with StepResult.TTL
+	locks   int // number of sessions with Result.Refusal or StepResult.Lock
 
 	resultsBytes int64 // see Store.StateBytes
 }
@@ -130,6 +131,9 @@ func (s *sessions) add(n *session) {
 // count adds a session to the sums, or subtracts it if sign is -1.
 func (s *sessions) count(n *session, sign int) {
 	s.sum += setHash(sign) * n.sum()
+	if n.first.Refusal != 0 || n.first.Txn != nil && n.first.Txn.hasLock() {
+		s.locks += sign
+	}
 	if txn := n.first.Txn; txn != nil {
 		s.txns += sign
 		s.resultsBytes += int64(sign) * txn.memory()

@@ -43,11 +43,13 @@ type Result struct {
 	Repeat  bool       // the result comes from an earlier request with the same idempotency key
 	Err     error      // nil, ErrKeyReused, ErrKeyForgotten or ErrTracesFull; after an error the command changed nothing
 	Txn     *TxnResult // only for a Txn; if its condition failed, Existed and Current belong to the key of this condition
+
+	Refusal LockRefusal // if not 0, the command changed nothing
 }
 
 // ConditionFailed reports whether the command changed nothing because its condition did not hold.
 func (r Result) ConditionFailed() bool {
-	return !r.Done && r.Err == nil && (r.Txn == nil || !r.Txn.TooLarge && r.Txn.NotANumber == 0)
+	return !r.Done && r.Err == nil && r.Refusal == 0 && (r.Txn == nil || !r.Txn.TooLarge && r.Txn.NotANumber == 0)
 }
 
 // Position identifies the last entry that was applied before a read.
@@ -212,7 +214,8 @@ func (s *state) apply(result Result, w write) Result {
 		return result
 	}
 	c := &w.command
-	if c.Op == Put && c.IfMatch == 0 && !c.IfExists && !c.IfNoneMatch && !c.KeepTTL && !c.Explicit { // needs only one search in the tree
+	ignoresOld := c.IfMatch == 0 && !c.IfExists && !c.IfNoneMatch && !c.KeepTTL && !c.Explicit && s.timers.guarded == 0
+	if c.Op == Put && ignoresOld { // needs only one search in the tree
 		result.Done, result.Existed, result.Current = true, s.replace(c.Key, w.item), w.item.ModIndex
 		return result
 	}
@@ -226,6 +229,10 @@ func (s *state) apply(result Result, w write) Result {
 	case c.IfMatch != 0 && result.Current != c.IfMatch,
 		c.IfExists && !existed,
 		c.IfNoneMatch && existed:
+		return result
+	}
+	result.Refusal = c.lockRefusal(c.Key, w.item, old)
+	if result.Refusal != 0 {
 		return result
 	}
 	result.Done, result.Current = true, 0

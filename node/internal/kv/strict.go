@@ -9,18 +9,21 @@ import (
 
 // A strict command is an ordinary command or transaction behind a head:
 //
-//	level, kindStrict  1 byte each; the level is format.Strict, or format.Explicit with Explicit
+//	level, kindStrict  1 byte each; the level is format.Strict, format.Explicit with Explicit, or format.Guarded with Guarded
 //	length, ClientKey  length in 1 byte
-//	Lock, Owner        with Explicit: 1 byte, 0 or 1, and 8 bytes
+//	mark, Owner        with Explicit: 1 byte, and 8 bytes; the mark is 0, markLock or markBreak
 //
 // The head changes three things. A DeletePrefix keeps the keys of locks. A request without Since leaves a trace, which outlasts its
-// session. And a request with a ClientKey is recognised if it comes again from another caller. For what Explicit adds, see Head.
+// session. And a request with a ClientKey is recognised if it comes again from another caller. For what the later levels add, see Head.
 //
 // The head is no part of the fingerprint, so the attempts of one request may differ in it, as they do during an upgrade.
 
 const (
 	strictHeadBytes   = 3
 	explicitHeadBytes = 1 + 8
+
+	markLock  = 1
+	markBreak = 2
 )
 
 // Head has the fields that a Command and a Txn have in their head. The zero value means no head.
@@ -39,6 +42,20 @@ type Head struct {
 	Lock bool
 	// Owner is the caller whose room the trace of the request takes. It needs Explicit, unless it is 0.
 	Owner Owner
+
+	// Guarded refuses a write that would give a lock two holders; see LockRefusal. The results of Get then have StepResult.Lock. Guarded needs
+	// Explicit, and format level format.Guarded on every node.
+	Guarded bool
+	// Break lets a write turn a contender into plain data. It needs Guarded, and excludes Lock.
+	Break bool
+}
+
+// Guard returns the head with Guarded and all that this needs.
+func (h Head) Guard() Head {
+	h.Strict = true
+	h.Explicit = true
+	h.Guarded = true
+	return h
 }
 
 func (h Head) size() int {
@@ -57,13 +74,16 @@ func (h Head) append(b []byte) []byte {
 	}
 
 	level := format.Strict
-	if h.Explicit {
+	switch {
+	case h.Guarded:
+		level = format.Guarded
+	case h.Explicit:
 		level = format.Explicit
 	}
 	b = append(b, byte(level), kindStrict, byte(len(h.ClientKey)))
 	b = append(b, h.ClientKey...)
 	if h.Explicit {
-		b = binary.BigEndian.AppendUint64(append(b, oneIf(h.Lock)), uint64(h.Owner))
+		b = binary.BigEndian.AppendUint64(append(b, oneIf(h.Lock)*markLock+oneIf(h.Break)*markBreak), uint64(h.Owner))
 	}
 	return b
 }
@@ -71,38 +91,44 @@ func (h Head) append(b []byte) []byte {
 // cutHead returns an encoded command without its head. A command without a valid head stays as it is.
 func cutHead(command []byte) (rest []byte, h Head) {
 	level := Level(command)
-	hasHead := (level == format.Strict || level == format.Explicit) && len(command) >= strictHeadBytes && command[1] == kindStrict
+	hasHead := level >= format.Strict && level <= format.Guarded && len(command) >= strictHeadBytes && command[1] == kindStrict
 	if !hasHead {
 		return command, Head{}
 	}
 
 	r := reader{rest: command[2:]}
-	h = Head{Strict: true, ClientKey: string(r.bytes(r.number(1))), Explicit: level == format.Explicit}
-	var lock uint64
+	h = Head{Strict: true, ClientKey: string(r.bytes(r.number(1))), Explicit: level >= format.Explicit, Guarded: level >= format.Guarded}
+	var mark uint64
 	if h.Explicit {
-		lock = r.number(1)
-		h.Lock = lock == 1
+		mark = r.number(1)
+		h.Lock = mark == markLock
+		h.Break = mark == markBreak
 		h.Owner = Owner(r.number(8))
 	}
-	if r.short || lock > 1 {
+	if r.short || mark > markBreak {
 		return command, Head{}
 	}
 	return r.rest, h
 }
 
-// Relaxed returns an encoded command without Explicit, for a cluster with a member below format.Explicit.
-func Relaxed(command []byte) (relaxed []byte, wasExplicit bool) {
+// Relaxed returns an encoded command without Guarded, for a cluster with a member below format.Guarded.
+func Relaxed(command []byte) (relaxed []byte, wasGuarded bool) {
 	rest, h := cutHead(command)
-	if !h.Explicit {
+	if !h.Guarded {
 		return command, false
 	}
-	return append(Head{Strict: true, ClientKey: h.ClientKey}.append(nil), rest...), true
+
+	h.Guarded = false
+	h.Break = false
+	return append(h.append(nil), rest...), true
 }
 
 func (h Head) check(idempotencyKey string) error {
 	switch {
 	case h.Explicit && !h.Strict, !h.Explicit && (h.Lock || h.Owner != 0):
 		return fmt.Errorf("%w: the fields Lock and Owner need Explicit, which needs Strict", ErrMalformed)
+	case h.Guarded && !h.Explicit, h.Break && (!h.Guarded || h.Lock):
+		return fmt.Errorf("%w: the field Break excludes Lock, and needs Guarded, which needs Explicit", ErrMalformed)
 	case h.ClientKey != "" && (!h.Strict || idempotencyKey == ""):
 		return fmt.Errorf("%w: the field ClientKey needs Strict and an idempotency key", ErrMalformed)
 	case len(h.ClientKey) > IdempotencyKeyBytesMax:

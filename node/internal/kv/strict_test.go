@@ -149,19 +149,19 @@ func TestManyApplicationsMayNumberTheirRequestsAlike(t *testing.T) {
 func TestAttemptsBeforeAndAfterAnUpgradeAreOneRequest(t *testing.T) {
 	txn := deleting("app/")
 	write := named("shop", "id", expiring("k", time.Second))
-	write.Head = Head{Strict: true, ClientKey: "id", Explicit: true, Lock: true, Owner: 7}
+	write.Head = Head{Strict: true, ClientKey: "id", Explicit: true, Lock: true, Owner: 7, Guarded: true}
 	txn.IdempotencyKey = write.IdempotencyKey
 	txn.Head = write.Head
 	for _, command := range [][]byte{encode(t, write), encodeTxn(t, txn)} {
 		relaxed, _ := Relaxed(command)
-		if Level(command) != format.Explicit || Level(relaxed) > format.Previous {
+		if Level(command) != format.Guarded || Level(relaxed) > format.Previous {
 			t.Fatalf("the two forms have the levels %d and %d", Level(command), Level(relaxed))
 		}
 
 		s := New()
 		s.Apply(raft.Entry{Term: 1, Index: 1, Data: relaxed})
 		if r := s.Apply(raft.Entry{Term: 1, Index: 2, Data: command}).(Result); !r.Repeat {
-			t.Errorf("the explicit attempt returned %+v, want the first result", r)
+			t.Errorf("the guarded attempt returned %+v, want the first result", r)
 		}
 	}
 }

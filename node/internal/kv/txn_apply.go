@@ -39,7 +39,7 @@ func (s *Store) Read(t *Txn) (Result, Position) {
 }
 
 // decide checks the conditions of a transaction, and computes the results of its steps. It changes nothing, because the transaction
-// has no effect if its reads return too many bytes, or an Add fails. If result.Done is true, the transaction must now write the returned steps.
+// has no effect if its reads return too many bytes, or a step fails. If result.Done is true, the transaction must now write the returned steps.
 // The result of a DeletePrefix stays empty until then.
 func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 	result.Txn = &TxnResult{}
@@ -101,6 +101,11 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 			written[step.Key] = step.item
 		case step.Op == Put, step.Op == Delete:
 			step.item = t.written(step.Key, step.item, item, step.KeepTTL)
+			result.Refusal = t.lockRefusal(step.Key, step.item, item)
+			if result.Refusal != 0 {
+				result.Txn.Refused = i + 1
+				return result, nil
+			}
 			written[step.Key] = step.item
 			if step.Op == Put {
 				r.ModIndex = step.item.ModIndex
@@ -108,6 +113,7 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 		case item != nil:
 			r.Value, r.ContentType, r.ModIndex = item.Value, item.ContentType, item.ModIndex
 			r.TTL = t.toldTTL(item)
+			r.Lock = t.Guarded && LockToken(step.Key, item) != 0
 			readBytes += len(item.Value)
 		}
 	}
@@ -207,6 +213,7 @@ func (s *state) set(key string, item *Item) (old *Item) {
 	s.timers.replace(ends, starts)
 	s.timers.apart -= old.timersApart()
 	s.timers.stated += item.rolesStated() - old.rolesStated()
+	s.timers.guarded += item.rolesGuarded() - old.rolesGuarded()
 	return old
 }
 
@@ -219,6 +226,8 @@ type TxnResult struct {
 	// NotANumber is 0, or the position of an Add in the executed list, from 1. Nothing was done then, because the value or the sum is no
 	// integer of 64 bits.
 	NotANumber int
+	// Refused is 0, or the position of the Put in the executed list that has caused Result.Refusal, from 1.
+	Refused int
 }
 
 // StepResult is the result of a Step.
@@ -228,6 +237,7 @@ type StepResult struct {
 	Value       []byte        // Get and Add only
 	ContentType string        // Get and Add only
 	TTL         time.Duration // Get and Add only, with Head.Explicit: of the key after the step
+	Lock        bool          // Get only, with Head.Guarded: the key is a contender
 	Deleted     int           // DeletePrefix only: the number of deleted keys
 	Kept        int           // DeletePrefix only: the number of keys that stay, because they belong to locks
 }

@@ -17,6 +17,7 @@ const (
 	txnTooLarge   = 1 << 0
 	txnForgotten  = 1 << 1
 	txnNotANumber = 1 << 2
+	txnRefused    = 1 << 3
 )
 
 // The first byte of the result of a step.
@@ -26,6 +27,7 @@ const (
 	stepDeleted // from format.Prefixes on; StepResult.Deleted follows at the end, and is not 0
 	stepKept    // from format.Strict on; StepResult.Deleted and StepResult.Kept follow at the end, and the latter is not 0
 
+	stepLock    = 1 << 6 // a flag, from format.Guarded on
 	stepExpires = 1 << 7 // a flag, from format.Explicit on; StepResult.TTL follows at the very end, and is not 0
 )
 
@@ -71,8 +73,13 @@ func (r *TxnResult) hasTTL() bool {
 	return slices.ContainsFunc(r.Steps, func(s StepResult) bool { return s.TTL != 0 })
 }
 
+// hasLock reports whether the encoding needs format.Guarded.
+func (r *TxnResult) hasLock() bool {
+	return slices.ContainsFunc(r.Steps, func(s StepResult) bool { return s.Lock })
+}
+
 // append appends the encoding of the result, for the reply to another node and for the sessions in a snapshot: flags, Failed and the number
-// of steps (1 byte each), the steps, and NotANumber (1 byte) if its flag is set.
+// of steps (1 byte each), the steps, and NotANumber or Refused (1 byte) if its flag is set.
 func (r *TxnResult) append(b []byte) []byte {
 	var flags byte
 	if r.TooLarge {
@@ -83,6 +90,9 @@ func (r *TxnResult) append(b []byte) []byte {
 	}
 	if r.NotANumber > 0 {
 		flags |= txnNotANumber
+	}
+	if r.Refused > 0 {
+		flags |= txnRefused
 	}
 	b = append(b, flags, byte(r.Failed), byte(len(r.Steps)))
 	for i := range r.Steps {
@@ -96,7 +106,7 @@ func (r *TxnResult) append(b []byte) []byte {
 		case s.Existed:
 			kind = stepExisted
 		}
-		b = binary.BigEndian.AppendUint64(append(b, kind|oneIf(s.TTL != 0)*stepExpires), uint64(s.ModIndex))
+		b = binary.BigEndian.AppendUint64(append(b, kind|oneIf(s.Lock)*stepLock|oneIf(s.TTL != 0)*stepExpires), uint64(s.ModIndex))
 		b = append(append(b, byte(len(s.ContentType))), s.ContentType...)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.Value))), s.Value...)
 		if kind >= stepDeleted {
@@ -112,6 +122,9 @@ func (r *TxnResult) append(b []byte) []byte {
 	if r.NotANumber > 0 {
 		b = append(b, byte(r.NotANumber))
 	}
+	if r.Refused > 0 {
+		b = append(b, byte(r.Refused))
+	}
 	return b
 }
 
@@ -124,10 +137,11 @@ func decodeTxnResult(b []byte) (*TxnResult, error) {
 	}
 	for i := range t.Steps {
 		first := r.number(1)
-		kind := first &^ stepExpires
+		kind := first &^ (stepExpires | stepLock)
 		t.Steps[i] = StepResult{Existed: kind != stepMissing, ModIndex: raft.Index(r.number(8)), ContentType: intern(r.bytes(r.number(1))),
 			Value: append([]byte(nil), r.bytes(r.number(4))...)}
 		s := &t.Steps[i]
+		s.Lock = first&stepLock != 0
 		switch {
 		case kind == stepDeleted:
 			s.Deleted = int(r.number(8))
@@ -146,7 +160,11 @@ func decodeTxnResult(b []byte) (*TxnResult, error) {
 		t.NotANumber = int(r.number(1))
 		r.short = r.short || t.NotANumber == 0 || t.NotANumber > TxnStepsMax
 	}
-	if r.short || len(r.rest) > 0 || flags > txnTooLarge|txnForgotten|txnNotANumber || t.Failed > TxnStepsMax || len(t.Steps) > TxnStepsMax {
+	if flags&txnRefused != 0 {
+		t.Refused = int(r.number(1))
+		r.short = r.short || t.Refused == 0 || t.Refused > TxnStepsMax
+	}
+	if r.short || len(r.rest) > 0 || flags > txnTooLarge|txnForgotten|txnNotANumber|txnRefused || t.Failed > TxnStepsMax || len(t.Steps) > TxnStepsMax {
 		return nil, errTxnResult
 	}
 	return t, nil

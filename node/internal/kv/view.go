@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -15,8 +17,23 @@ type View struct {
 	At    Position
 	items *btree.Map[string, *Item]
 
-	asOf     raft.Index                // if not 0, the view hides the items that were written after this entry
-	replaced *btree.Map[string, *Item] // with asOf: shown in place of the hidden items and of deleted ones
+	replaced *btree.BTreeG[Version] // if not nil, the view shows the state after the entry asOf
+	asOf     raft.Index
+}
+
+// Version is an item that the entry Until has overwritten or deleted.
+type Version struct {
+	Key   string
+	Item  *Item
+	Until raft.Index
+}
+
+// NewVersions returns an empty tree for View.AsOf. It has no lock.
+func NewVersions() *btree.BTreeG[Version] {
+	before := func(a, b Version) bool {
+		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Until, b.Until)) < 0
+	}
+	return btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})
 }
 
 // View returns the current keys. It is fast for any number of keys; see Freeze.
@@ -32,12 +49,16 @@ func (s *Store) WithView(use func(View)) {
 	use(View{At: s.at, items: s.items.Copy()})
 }
 
-// AsOf returns the keys after the earlier entry `index`, provided that `replaced` has each item that was overwritten or deleted since.
-func (v View) AsOf(index raft.Index, replaced *btree.Map[string, *Item]) View {
+// AsOf returns the keys after the earlier entry `index`. If `replaced` lacks an item that was overwritten or deleted since, the view lacks
+// its key. It never shows a key or an item that was not there.
+func (v View) AsOf(index raft.Index, replaced *btree.BTreeG[Version]) View {
 	v.asOf = index
 	v.replaced = replaced
 	return v
 }
+
+// Current undoes AsOf.
+func (v View) Current() View { return v.AsOf(0, nil) }
 
 // Ascend calls visit in order for the keys that begin with `prefix` and sort after the key `after`, until visit returns false.
 func (v View) Ascend(prefix, after string, visit func(key string, item *Item) bool) {
@@ -46,7 +67,7 @@ func (v View) Ascend(prefix, after string, visit func(key string, item *Item) bo
 
 // ascendFrom is Ascend with the first key to visit, which must not sort before the prefix.
 func (v View) ascendFrom(prefix, from string, visit func(key string, item *Item) bool) {
-	if v.asOf == 0 {
+	if v.replaced == nil {
 		v.items.Ascend(from, func(key string, item *Item) bool { return strings.HasPrefix(key, prefix) && visit(key, item) })
 		return
 	}
@@ -54,24 +75,33 @@ func (v View) ascendFrom(prefix, from string, visit func(key string, item *Item)
 	current := v.items.Iter()
 	old := v.replaced.Iter()
 	hasCurrent := current.Seek(from)
-	hasOld := old.Seek(from)
+	hasOld := old.Seek(Version{Key: from})
 	for hasCurrent || hasOld {
-		if hasOld && (!hasCurrent || old.Key() <= current.Key()) {
-			if !strings.HasPrefix(old.Key(), prefix) || !visit(old.Key(), old.Value()) {
-				return
-			}
-			if hasCurrent && current.Key() == old.Key() {
-				hasCurrent = current.Next()
-			}
-			hasOld = old.Next()
-			continue
+		key := old.Item().Key
+		if !hasOld || hasCurrent && current.Key() < key {
+			key = current.Key()
 		}
-
-		existed := current.Value().ModIndex <= v.asOf
-		if !strings.HasPrefix(current.Key(), prefix) || existed && !visit(current.Key(), current.Value()) {
+		if !strings.HasPrefix(key, prefix) {
 			return
 		}
-		hasCurrent = current.Next()
+
+		// The first item that has outlasted the entry is the only one that the key can have had then.
+		var item *Item
+		if hasCurrent && current.Key() == key {
+			item = current.Value()
+			hasCurrent = current.Next()
+		}
+		if hasOld && old.Item().Key == key {
+			if old.Seek(Version{Key: key, Until: v.asOf + 1}) && old.Item().Key == key {
+				item = old.Item().Item
+			}
+			hasOld = old.Seek(Version{Key: key, Until: math.MaxUint64})
+		}
+
+		existed := item != nil && item.ModIndex <= v.asOf
+		if existed && !visit(key, item) {
+			return
+		}
 	}
 }
 
@@ -141,7 +171,7 @@ func (v View) List(prefix, delimiter, after string, limit int) (page []Entry, mo
 
 // Count returns the number of entries that List has on all its pages. Without a delimiter and AsOf, it is fast for any number of keys.
 func (v View) Count(prefix, delimiter, after string) (count int) {
-	if delimiter != "" || v.asOf != 0 {
+	if delimiter != "" || v.replaced != nil {
 		v.ascendLevel(prefix, delimiter, after, func(string, *Item) bool {
 			count++
 			return true

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/node"
 	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lockqueue"
 	"raftlab/raft"
 )
 
@@ -31,8 +32,6 @@ type keyHandler struct {
 	streams       *sharedStreams
 
 	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
-
-	listings *listings
 }
 
 // newKeyHandler divides the connections, so that no kind of request can take all of them. Three sixteenths always remain for the
@@ -46,8 +45,7 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
-		streams:  &sharedStreams{byName: map[streamName]*watchSet{}},
-		listings: &listings{waiting: map[listingKey]waitingListing{}},
+		streams: &sharedStreams{byName: map[streamName]*watchSet{}},
 	}
 }
 
@@ -197,6 +195,9 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 	if item.TTL() != 0 {
 		x.setHeader("Raft-Ttl-Ms", strconv.FormatInt(item.TTL().Milliseconds(), 10))
 		setTimeLeft(x, k.store.TimeLeft(item))
+	}
+	if kv.LockToken(key, &item) != 0 {
+		x.setHeader(lockqueue.HeaderLock, "true")
 	}
 	switch {
 	case !ok: // conditions apply only to a request that would succeed without them (RFC 9110 §13.2.1)

@@ -3,20 +3,24 @@ package server
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lockqueue"
 )
 
-// This file chooses the kv.Head of a write. A write has only the level that makes a difference to it, because the first explicit command
+// This file chooses the kv.Head of a write. A write has only the level that makes a difference to it, because the first guarded command
 // closes the way back to the previous release.
 
-// headOf returns the head that the caller and the headers of a write need. It converts the idempotency key of the command into that of its caller.
+// headOf returns the head that the caller and the headers of a write need, before its steps are known. It converts the idempotency key of the
+// command into that of its caller.
 func headOf(x *exchange, c *kv.Command) (h kv.Head, f *failure) {
 	switch mark := x.r.Header.Get(lockqueue.HeaderLock); mark {
 	case "true":
 		h.Lock = true
-	case "", "false":
+	case "false":
+		h.Break = true
+	case "":
 	default:
 		return h, refuse(http.StatusBadRequest, "bad_parameter", "%s: %.64q: must be true or false", lockqueue.HeaderLock, mark)
 	}
@@ -49,21 +53,25 @@ func notAContender() *failure {
 		`%s: true needs a write with a ttl, a key such as NAME/RANDOM, and the value {"token":0} or {"token":0,"value":…}`, lockqueue.HeaderLock)
 }
 
-// declareRole completes the head of a PUT that has its value.
+// mayReplaceContender reports whether Head.Break can make a difference to a write.
+func mayReplaceContender(s kv.Step) bool { return s.Op == kv.Put && strings.Contains(s.Key, "/") }
+
+// declareRole completes the head of a PUT that has its value, or of a DELETE.
 func declareRole(x *exchange, c *kv.Command) *failure {
 	write := kv.Step{Op: c.Op, Key: c.Key, Value: c.Value, TTL: c.TTL, KeepTTL: c.KeepTTL}
-	switch {
-	case c.Lock && !canContend(write):
+	if c.Lock && !canContend(write) {
 		return notAContender()
-	case !resemblesContender(write):
+	}
+
+	c.Break = c.Break && mayReplaceContender(write) && !c.IfNoneMatch
+	if !c.Break && !resemblesContender(write) {
 		return nil
 	}
 
 	// Before the header existed, this request was the way to join a queue. If it stored plain data, its lock would have two holders.
 	joinsWithoutHeader := x.r.Header.Get(lockqueue.HeaderLock) == "" && c.IfNoneMatch && lockqueue.IsFirstValue(c.Value)
 	c.Lock = c.Lock || joinsWithoutHeader
-	c.Strict = true
-	c.Explicit = true
+	c.Head = c.Guard()
 	return nil
 }
 
@@ -73,15 +81,34 @@ func encodeTxn(t *kv.Txn, headers kv.Command, sizeHint int) ([]byte, error) {
 	t.Since = headers.Since
 	t.Head = headers.Head
 	t.Lock = t.Lock && hasStep(t, resemblesContender)
-	if hasStep(t, needsExplicit) {
+	t.Break = t.Break && hasStep(t, mayReplaceContender)
+	switch {
+	case t.Break || hasStep(t, needsGuard):
+		t.Head = t.Guard()
+	case hasStep(t, needsExplicit):
 		t.Strict = true
 		t.Explicit = true
 	}
 	return t.AppendBinary(make([]byte, 0, sizeHint))
 }
 
+func needsGuard(s kv.Step) bool {
+	mayReadContender := s.Op == kv.Get && strings.Contains(s.Key, "/")
+	return mayReadContender || resemblesContender(s)
+}
+
 func needsExplicit(s kv.Step) bool {
-	return s.Op == kv.DeletePrefix || s.Op == kv.Add || s.Op == kv.Get || resemblesContender(s)
+	return s.Op == kv.DeletePrefix || s.Op == kv.Add || s.Op == kv.Get
+}
+
+// lockRefused returns the reply to a write of a key that the state machine has refused for the sake of a lock.
+func lockRefused(refusal kv.LockRefusal, key string) *failure {
+	if refusal == kv.TokenLost {
+		return refuse(http.StatusPreconditionFailed, "condition_failed",
+			"nothing was done: key %q is not a contender with this token, so its place in the lock's queue is lost; to queue again, write a new key with the token 0", key)
+	}
+	return refuse(http.StatusConflict, "key_is_lock", "nothing was done: key %q belongs to a lock or an election, and this write would drop its token. "+
+		`Write {"token":TOKEN,"value":…} with a ttl to keep the lock; to break it, delete the key or send %s: false`, key, lockqueue.HeaderLock)
 }
 
 func hasStep(t *kv.Txn, is func(kv.Step) bool) bool {

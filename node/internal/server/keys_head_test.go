@@ -56,6 +56,41 @@ func TestAMarkThatMakesNoLockIsRefused(t *testing.T) {
 	txn(t, m, `{"then":[{"put":"job/a","value":"v"}]}`, "Raft-Lock", "true").wantError(t, 400, "bad_parameter")
 }
 
+func TestAnExpiredHolderCannotReturnToTheQueue(t *testing.T) {
+	m := startOne(t, nil)
+	first := do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, "Raft-Lock", "true").want(t, 200)
+	second := fmt.Sprintf(`{"token":%s,"value":"ready"}`, first.h.Get("Raft-Index"))
+	do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", second, "Raft-Lock", "true").want(t, 200)
+	do(t, m, "DELETE", "/v1/kv/job/a", "").want(t, 200)
+
+	for _, value := range []string{second, `{"token":999999}`} {
+		do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", value, "Raft-Lock", "true").wantError(t, 412, "condition_failed")
+		txn(t, m, fmt.Sprintf(`{"then":[{"put":"job/a","value":%q,"ttl":"1h"}]}`, value), "Raft-Lock", "true").wantError(t, 412, "condition_failed")
+	}
+	do(t, m, "GET", "/v1/kv/job/a", "").want(t, 404)
+}
+
+func TestOnlyTheHeaderLetsAWriteTurnAContenderIntoData(t *testing.T) {
+	m := startOne(t, nil)
+	for _, write := range []func(headers ...string) reply{
+		func(h ...string) reply { return do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, h...) },
+		func(h ...string) reply {
+			return do(t, m, "PUT", "/v1/kv/job/a?keep_ttl", `{"token":0,"host":"a"}`, h...)
+		},
+		func(h ...string) reply { return do(t, m, "PUT", "/job%2Fa", "data", h...) },
+		func(h ...string) reply {
+			return txn(t, m, `{"if":[{"key":"none","absent":false}],"else":[{"put":"job/a","value":"data"}]}`, h...)
+		},
+	} {
+		do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, "Raft-Lock", "true").want(t, 200)
+		write().wantError(t, 409, "key_is_lock")
+		do(t, m, "GET", "/v1/kv?prefix=job/", "", "Raft-Contender", "*").wantIn(t, `"lock":true`)
+
+		write("Raft-Lock", "false").want(t, 200)
+		do(t, m, "GET", "/v1/kv?prefix=job/", "", "Raft-Contender", "*").wantIn(t, `{"keys":[],`)
+	}
+}
+
 func TestARetryWithoutSinceIsRefusedAfterOthersHavePushedOutItsKey(t *testing.T) {
 	network := newNetwork()
 	network.remembers = 1

@@ -2,16 +2,11 @@ package server
 
 import (
 	"cmp"
-	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"unicode/utf8"
 
-	"github.com/tidwall/btree"
-
 	"raftlab/node/internal/kv"
-	"raftlab/node/internal/lockqueue"
 	changes "raftlab/node/internal/watch"
 	"raftlab/raft"
 )
@@ -57,19 +52,10 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if p.limit > limitDefault || p.values {
 		f = k.lists.admitBuild(x)
 	}
-	switch {
-	case f != nil:
-		return f
-	case x.r.Header.Get(headerListing) != "":
-		return k.serveListing(x, p)
-	}
-
-	page, f := k.reservePage(x, p, func() (listPage, *failure) { return k.currentPage(x, p) })
 	if f != nil {
 		return f
 	}
-	k.sendPage(x, p, page)
-	return nil
+	return k.serveListing(x, p)
 }
 
 // reservePage reads a page, and reserves the memory for its reply. A request that must wait keeps no page meanwhile, and reads it again.
@@ -91,70 +77,11 @@ func (k *keyHandler) reservePage(x *exchange, p parameters, read func() (listPag
 	}
 }
 
-// headerTreeSize has the number of keys with the prefix of a list. A node sends it with a first page, and a client may repeat it beside the
-// parameter at. The node then needs no history of changes to see that the tree is the same, so writes to other keys cannot end the list.
-const headerTreeSize = "Raft-Tree-Size"
-
-// currentPage reads a page of the current keys, and refuses it if it may differ from the state that the parameter at names.
-func (k *keyHandler) currentPage(x *exchange, p parameters) (listPage, *failure) {
-	view := k.store.View()
-	if k.store.Unloaded(view.At) {
-		return listPage{}, isLoading
-	}
-
-	page := pageOf(view, p, x.r.Header.Get(lockqueue.HeaderContender))
-	if p.at == 0 && page.next != "" {
-		x.setHeader(headerTreeSize, strconv.Itoa(view.Count(p.prefix, "", "")))
-	}
-
-	changed := k.checkUnchanged(p, page.next, view.At)
-	if changed == nil {
-		page.index = cmp.Or(p.at, page.index)
-		return page, nil
-	}
-
-	// The page keeps the current index, which saves the next page this walk over the tree.
-	size, err := strconv.Atoi(x.r.Header.Get(headerTreeSize))
-	sameTree := err == nil && view.Count(p.prefix, "", "") == size && unchangedSince(view, p.at).Count(p.prefix, "", "") == size
-	if !sameTree {
-		return listPage{}, changed
-	}
-	return page, nil
-}
-
-// unchangedSince returns the keys that no entry after `at` has written.
-func unchangedSince(view kv.View, at raft.Index) kv.View {
-	return view.AsOf(at, new(btree.Map[string, *kv.Item]))
-}
-
-// checkUnchanged refuses a page that was read at `now` and may differ from the state that the parameter at names. `next` is the last name
-// on the page, or empty on the last page.
-func (k *keyHandler) checkUnchanged(p parameters, next string, now kv.Position) *failure {
-	onPage := func(c *kv.Change) bool {
-		if c.Prefix && strings.HasPrefix(p.prefix, c.Key) {
-			return true
-		}
-
-		name, _ := kv.Branch(c.Key, p.prefix, p.delimiter)
-		reachesPage := name > p.after || c.Prefix && strings.HasPrefix(p.after, c.Key)
-		return strings.HasPrefix(c.Key, p.prefix) && reachesPage && (next == "" || name <= next)
-	}
-
-	if k.hub.Unchanged(cmp.Or(p.at, now.Index), now.Index, onPage) {
-		return nil
-	}
-	return listChanged(p)
-}
-
-func listChanged(p parameters) *failure {
-	return refuse(http.StatusConflict, "list_changed", "the listed keys may have changed since index %d, and this node no longer has that state; restart the listing", p.at)
-}
-
 // pageOf reads a page. With values, it ends before they exceed the size of the largest value, or one page could take a gigabyte.
 //
 // A contender gets only its part of the queue, if this is the whole list: the parts of two moments would not fit together.
 func pageOf(view kv.View, p parameters, contender string) listPage {
-	page := listPage{index: view.At.Index, read: view.At}
+	page := listPage{read: view.At}
 	if contender != "" && p.after == "" && p.delimiter == "" {
 		queue, ahead := queuePage(view, p.prefix, contender)
 		if len(queue) <= p.limit && listSize(queue, p.values) <= kv.ValueBytesMax {
@@ -241,6 +168,7 @@ func (k *keyHandler) appendPage(b []byte, p parameters, page listPage) []byte {
 		b = appendString(append(b, `,"next":`...), page.next)
 	}
 	b = strconv.AppendUint(append(b, `,"index":`...), uint64(page.index), 10)
+	b = appendString(append(b, `,"cursor":`...), changes.Cursor{Cluster: k.node.Status().Cluster, Index: page.index}.String())
 	if page.ahead > 0 {
 		b = strconv.AppendInt(append(b, `,"ahead":`...), int64(page.ahead), 10)
 	}

@@ -1,36 +1,31 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
-	"slices"
-	"sync"
-	"time"
+	"strconv"
 
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lockqueue"
 	changes "raftlab/node/internal/watch"
 	"raftlab/raft"
 )
 
-// A listing is a list whose pages show one state, whatever is written meanwhile. Its node keeps the items that writes replace ahead of the
-// reader. Any other node, or one that has dropped the listing, can take it over as long as the keys ahead are as they were: the cursor
-// says how many there must be. Keys behind the reader, and new keys, never matter.
+// A listing is a read at an index: its later pages name the index of the first one in the parameter at. Any node can serve them from its
+// recent versions; see package watch. A node that lacks these needs one of two headers to see that the listing does not depend on them.
 
-// headerListing is newListing in the request for a first page. A page that others follow has a listingCursor in it, for the next request.
 const (
+	// headerListing is newListing in the request for a first page. A page that others follow has a listingCursor in it, for the next request.
 	headerListing = "Raft-Listing"
 	newListing    = "new"
+
+	// headerTreeSize has the number of keys with the prefix. A node sends it with a first page, and a client may repeat it beside the
+	// parameter at.
+	headerTreeSize = "Raft-Tree-Size"
 )
 
-// A client may abandon a listing without notice, so a node keeps only so many, for a limited time.
-const (
-	listingsMax    = 256
-	listingIdleMax = 5 * time.Minute
-)
-
-// listingCursor identifies a listing, together with the parameters of its next page.
+// listingCursor identifies a listing, together with the parameters of its next page. It is zero without headerListing.
 type listingCursor struct {
 	cluster raft.ClusterID
 	id      uint64
@@ -48,36 +43,70 @@ func parseListingCursor(text string) (c listingCursor, ok bool) {
 	return c, err == nil && c.String() == text
 }
 
-// serveListing answers a list with headerListing. The node must be ready for the read.
+// cursorOf reads headerListing.
+func (k *keyHandler) cursorOf(header string, p parameters) (listingCursor, *failure) {
+	if header == "" {
+		return listingCursor{}, nil
+	}
+
+	cluster := k.node.Status().Cluster
+	cursor, continues := parseListingCursor(header)
+	switch {
+	case header == newListing && p.at == 0:
+		return listingCursor{cluster: cluster, id: rand.Uint64()}, nil
+	case !continues || p.at == 0:
+		return cursor, refuse(http.StatusBadRequest, "bad_parameter",
+			"%s: %.64q: must be %s for the first page; for later pages, echo the previous page's header and pass its index as at", headerListing, header, newListing)
+	case cursor.cluster != cluster:
+		return cursor, listChanged(p)
+	}
+	return cursor, nil
+}
+
+func (c listingCursor) listing(p parameters) changes.Listing {
+	return changes.Listing{ID: c.id, Prefix: p.prefix, Delimiter: p.delimiter, At: p.at, After: p.after, Left: c.left}
+}
+
+// serveListing answers a list with one page. The node must be ready for the read.
 func (k *keyHandler) serveListing(x *exchange, p parameters) *failure {
-	cursor, listing, f := k.findListing(x.r.Header.Get(headerListing), p)
+	cursor, f := k.cursorOf(x.r.Header.Get(headerListing), p)
 	if f != nil {
 		return f
 	}
 
+	var treeSize int
 	page, f := k.reservePage(x, p, func() (listPage, *failure) {
-		view, ok := listing.After(p.after)
-		if !ok {
-			return listPage{}, tooMany("this node dropped the listing because too many keys changed; try again")
+		view, index, f := k.viewAt(x, p, cursor)
+		if f != nil {
+			return listPage{}, f
 		}
-		return pageOf(view, p, ""), nil
+
+		page := pageOf(view, p, x.r.Header.Get(lockqueue.HeaderContender))
+		page.index = index
+		switch {
+		case p.at != 0 || page.next == "":
+		case cursor.id != 0:
+			cursor.left = view.Count(p.prefix, p.delimiter, p.after)
+		default:
+			treeSize = view.Count(p.prefix, "", "")
+		}
+		return page, nil
 	})
-	isRefusedStart := f != nil && p.at == 0
-	isComplete := f == nil && page.next == ""
-	if isRefusedStart || isComplete {
-		listing.Close()
-	} else {
-		k.listings.put(listingKey{cursor.id, p.prefix, listing.At()}, listing, p.at != 0)
-	}
 	if f != nil {
 		return f
 	}
 
-	page.index = listing.At()
-	if p.at == 0 { // the store may have applied further entries meanwhile, which Raft-Index must not claim for the page
-		page.read = listing.Opened()
+	isOnlyPage := p.at == 0 && page.next == ""
+	if !isOnlyPage {
+		listing := cursor.listing(p)
+		listing.At = page.index
+		k.hub.Deliver(listing, page.next)
 	}
-	if !isComplete {
+
+	if treeSize > 0 {
+		x.setHeader(headerTreeSize, strconv.Itoa(treeSize))
+	}
+	if cursor.id != 0 && page.next != "" {
 		cursor.left -= len(page.entries)
 		x.setHeader(headerListing, cursor.String())
 	}
@@ -85,111 +114,34 @@ func (k *keyHandler) serveListing(x *exchange, p parameters) *failure {
 	return nil
 }
 
-// findListing begins, continues or takes over the listing that a value of headerListing names. The caller must close it or put it back.
-func (k *keyHandler) findListing(header string, p parameters) (listingCursor, *changes.Listing, *failure) {
-	cluster := k.node.Status().Cluster
-	cursor, continues := parseListingCursor(header)
+// viewAt returns the state that the parameter at names, or the current one, with the index for the next page.
+func (k *keyHandler) viewAt(x *exchange, p parameters, cursor listingCursor) (view kv.View, index raft.Index, f *failure) {
+	isComplete := true
+	if p.at == 0 {
+		view = k.store.View()
+		index = view.At.Index
+	} else {
+		view, isComplete = k.hub.Continue(cursor.listing(p))
+		index = p.at
+	}
+
 	switch {
-	case header == newListing && p.at == 0:
-		cursor = listingCursor{cluster: cluster, id: rand.Uint64()}
-	case !continues || p.at == 0:
-		return cursor, nil, refuse(http.StatusBadRequest, "bad_parameter",
-			"%s: %.64q: must be %s for the first page; for later pages, echo the previous page's header and pass its index as at", headerListing, header, newListing)
-	case cursor.cluster != cluster:
-		return cursor, nil, listChanged(p)
+	case k.store.Unloaded(view.At):
+		return view, 0, isLoading
+	case isComplete:
+		return view, index, nil
 	}
 
-	kept := k.listings.take(listingKey{cursor.id, p.prefix, p.at})
-	if kept != nil {
-		if _, ok := kept.After(p.after); ok {
-			return cursor, kept, nil
-		}
-		kept.Close()
+	// An unchanged tree goes on at the current index, which saves the next page this walk.
+	size, err := strconv.Atoi(x.r.Header.Get(headerTreeSize))
+	isSameTree := err == nil && view.Current().Count(p.prefix, "", "") == size && view.AsOf(p.at, kv.NewVersions()).Count(p.prefix, "", "") == size
+	if !isSameTree {
+		return view, 0, listChanged(p)
 	}
-
-	listing, current := k.hub.OpenListing(p.prefix, p.after, p.at)
-	switch {
-	case k.store.Unloaded(current.At):
-		listing.Close()
-		return cursor, nil, isLoading
-	case !continues:
-		cursor.left = current.Count(p.prefix, p.delimiter, p.after)
-	case unchangedSince(current, p.at).Count(p.prefix, p.delimiter, p.after) != cursor.left:
-		listing.Close()
-		return cursor, nil, listChanged(p)
-	}
-	return cursor, listing, nil
+	return view.Current(), view.At.Index, nil
 }
 
-// listings has the listings that wait for the request of their next page.
-type listings struct {
-	mu      sync.Mutex
-	waiting map[listingKey]waitingListing
-}
-
-// listingKey has the prefix, for which the rights of the caller were checked, so that a cursor gives no access to other keys.
-type listingKey struct {
-	id     uint64
-	prefix string
-	at     raft.Index
-}
-
-type waitingListing struct {
-	*changes.Listing
-	since time.Time
-	kind  listingKind
-}
-
-// listingKind groups the listings that compete for room. A program that often looks at the first keys of a tree then pushes out only its
-// own abandoned listings.
-type listingKind struct {
-	prefix    string
-	continued bool // beyond its first page
-}
-
-// take removes a listing and returns it, or returns nil.
-func (l *listings) take(key listingKey) *changes.Listing {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	found := l.waiting[key]
-	delete(l.waiting, key)
-	return found.Listing
-}
-
-// put adds a listing. If there is no room, it closes the oldest one of the most frequent kind.
-func (l *listings) put(key listingKey, listing *changes.Listing, continued bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.close(key) // a retry may have overtaken its first attempt
-	l.waiting[key] = waitingListing{listing, time.Now(), listingKind{key.prefix, continued}}
-	if len(l.waiting) <= listingsMax {
-		return
-	}
-
-	count := map[listingKind]int{}
-	for _, waiting := range l.waiting {
-		count[waiting.kind]++
-	}
-	l.close(slices.MinFunc(slices.Collect(maps.Keys(l.waiting)), func(a, b listingKey) int {
-		x, y := l.waiting[a], l.waiting[b]
-		return cmp.Or(count[y.kind]-count[x.kind], x.since.Compare(y.since))
-	}))
-}
-
-// closeIdle closes the listings that have waited for listingIdleMax.
-func (l *listings) closeIdle(now time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for key, waiting := range l.waiting {
-		if now.Sub(waiting.since) >= listingIdleMax {
-			l.close(key)
-		}
-	}
-}
-
-func (l *listings) close(key listingKey) {
-	if waiting, ok := l.waiting[key]; ok {
-		waiting.Close()
-		delete(l.waiting, key)
-	}
+func listChanged(p parameters) *failure {
+	return refuse(http.StatusConflict, "list_changed",
+		"this node no longer has the listed keys as they were at index %d; try another node, or restart the listing", p.at)
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 
@@ -78,15 +77,12 @@ func checkCount(r *http.Request, p parameters) *failure {
 
 // countKeys answers a list with the parameter count. The node must be ready for the read.
 func (k *keyHandler) countKeys(x *exchange, p parameters) *failure {
-	count, at := k.store.Count(p.prefix)
-	if k.store.Unloaded(at) {
-		return isLoading
-	}
-	if f := k.checkUnchanged(p, "", at); f != nil {
+	view, index, f := k.viewAt(x, p, listingCursor{})
+	if f != nil {
 		return f
 	}
 
-	k.readPosition(x, p, at)
-	k.sendBody(x, http.StatusOK, typeJSON, jsonLine(countReply{Count: count, Index: cmp.Or(p.at, at.Index)}))
+	k.readPosition(x, p, view.At)
+	k.sendBody(x, http.StatusOK, typeJSON, jsonLine(countReply{Count: view.Count(p.prefix, "", ""), Index: index}))
 	return nil
 }

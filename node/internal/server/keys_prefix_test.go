@@ -103,7 +103,7 @@ func TestAListShowsOneLevelInPages(t *testing.T) {
 	do(t, m, "GET", level+"&after=app/c/&values", "").wantIn(t, `"value":"v"}],"prefixes":[],"index"`)
 }
 
-func TestAPageOrACountAtAnIndexNoticesExactlyTheDeletionsThatTouchIt(t *testing.T) {
+func TestAPageOrACountAtAnIndexShowsAPrefixThatWasDeletedSince(t *testing.T) {
 	m := startOne(t, nil)
 	for _, keys := range []int{3, 1001} { // the history has the keys, or only their prefix
 		var tree []string
@@ -111,16 +111,14 @@ func TestAPageOrACountAtAnIndexNoticesExactlyTheDeletionsThatTouchIt(t *testing.
 			tree = append(tree, fmt.Sprintf("app/m/%04d", i))
 		}
 		at := putKeys(t, m, append(tree, "app/a", "app/b", "app/y/1", "app/z")...)
-		do(t, m, "DELETE", "/v1/kv?prefix=app/m", "").want(t, 200)
+		before := map[string]string{}
+		for _, query := range []string{"prefix=app/", "prefix=app/m/0", "after=app/m/0001", "prefix=app/&count", "prefix=app/&delimiter=/&after=app/b&limit=1"} {
+			before[query] = do(t, m, "GET", "/v1/kv?"+query, "").want(t, 200).body
+		}
 
-		for query, status := range map[string]int{
-			"prefix=app/": 409, "prefix=app/m/0": 409, "after=app/m/0001": 409, "prefix=app/&count": 409, "delimiter=/": 409,
-			"prefix=app/&delimiter=/&after=app/b&limit=1": 409,
-			"limit=1": 200, "after=app/n": 200, "prefix=app/y": 200, "prefix=app/y&count": 200, "prefix=app/&delimiter=/&after=app/y/": 200,
-		} {
-			if got := do(t, m, "GET", "/v1/kv?at="+at+"&"+query, ""); got.code != status {
-				t.Errorf("after the deletion of %d keys, %s got %d, want %d", keys, query, got.code, status)
-			}
+		do(t, m, "DELETE", "/v1/kv?prefix=app/m", "").want(t, 200)
+		for query, want := range before {
+			do(t, m, "GET", "/v1/kv?at="+at+"&"+query, "").wantIn(t, want)
 		}
 	}
 }

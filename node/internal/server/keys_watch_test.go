@@ -196,37 +196,6 @@ func TestAPageWithValuesEndsBeforeOneMebibyte(t *testing.T) {
 	}
 }
 
-func TestALaterPageShowsTheIndexOfTheFirstOrIsRefused(t *testing.T) {
-	m := startOne(t, func(c *Config) { c.LargeValuesMax = 1 })
-	for _, c := range []struct {
-		steps  string // between the pages p/a, p/b and p/c, p/e
-		status int
-	}{
-		{`{"put":"p/b","value":"2"},{"put":"q","value":"2"},{"put":"p/f","value":"2"}`, 200},
-		{`{"put":"p/e","value":"2"}`, 409},
-		{`{"put":"p/d","value":"2"}`, 409},
-		{`{"delete":"p/c"}`, 409},
-		{`{"delete":"p/e"},{"delete":"p/f"}`, 409},
-	} {
-		txn(t, m, `{"then":[{"put":"p/a","value":"1"},{"put":"p/b","value":"1"},{"put":"p/c","value":"1"},{"delete":"p/d"},{"put":"p/e","value":"1"},{"put":"p/f","value":"1"}]}`).want(t, 200)
-		var first, second listReply
-		decode(t, do(t, m, "GET", "/v1/kv?prefix=p/&limit=2&values", "").want(t, 200), &first)
-		txn(t, m, `{"then":[`+c.steps+`]}`).want(t, 200)
-		r := do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&limit=2&values&after=", first.Next, "&at=", first.Index), "")
-		if r.code != c.status {
-			t.Fatalf("after %s, the second page is %d %s; want %d", c.steps, r.code, r.body, c.status)
-		}
-		if decode(t, r, &second); r.code == 200 && (second.Index != first.Index || second.Next != "p/e") {
-			t.Errorf("the second page is %s, want the index %d", r.body, first.Index)
-		}
-	}
-	at := m.store.Applied()
-	do(t, m, "DELETE", "/v1/kv/p/c", "").want(t, 200)
-	do(t, m, "PUT", "/q", strings.Repeat("x", kv.ValueBytesMax)).want(t, 200) // the history loses the delete
-	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&at=", at), "").wantError(t, 409, "list_changed")
-	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&timeout=1ms&consistency=stale&at=", at+9), "").wantError(t, 503, "behind")
-}
-
 func TestAnEventSourceGetsAPassingFailureAsAStreamThatEnds(t *testing.T) {
 	m := startOne(t, nil)
 	m.server.Drain()

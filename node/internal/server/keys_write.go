@@ -54,8 +54,8 @@ func (k *keyHandler) putKey(x *exchange, key string, emptyAllowed bool) *failure
 func (k *keyHandler) deleteKey(x *exchange, key string) *failure {
 	c := kv.Command{Op: kv.Delete, Key: key} // the body is ignored
 	p, f := prepareWrite(x, &c)
-	if f == nil && c.Lock {
-		f = notAContender()
+	if f == nil {
+		f = declareRole(x, &c)
 	}
 	if f != nil {
 		return f
@@ -124,7 +124,7 @@ func (k *keyHandler) propose(x *exchange, operation string, command []byte, p pa
 	defer cancel()
 	applied, err := k.node.Propose(ctx, command)
 	if errors.Is(err, node.ErrMemberTooOld) { // during an upgrade, the write has the meaning that it had in the previous release
-		if relaxed, wasExplicit := kv.Relaxed(command); wasExplicit {
+		if relaxed, wasGuarded := kv.Relaxed(command); wasGuarded {
 			applied, err = k.node.Propose(ctx, relaxed)
 		}
 	}
@@ -156,7 +156,9 @@ func outcomeLabel(r kv.Result) string {
 		return "too_large"
 	case r.Txn != nil && r.Txn.NotANumber > 0:
 		return "not_a_number"
-	case r.ConditionFailed():
+	case r.Refusal == kv.TokenDropped:
+		return "key_is_lock"
+	case r.ConditionFailed(), r.Refusal == kv.TokenLost:
 		return "condition_failed"
 	}
 	return "done"
@@ -197,6 +199,8 @@ func (k *keyHandler) replyHead(x *exchange, applied node.Applied, result kv.Resu
 // replyWritten replies with the result of the state machine.
 func (k *keyHandler) replyWritten(x *exchange, c kv.Command, result kv.Result) *failure {
 	switch {
+	case result.Refusal != 0:
+		return lockRefused(result.Refusal, c.Key)
 	case result.ConditionFailed():
 		return conditionFailed(result.Existed, result.Current)
 	case c.Op == kv.Delete:

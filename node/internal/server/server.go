@@ -196,7 +196,6 @@ func New(c Config) (*Server, error) {
 	s.background.Go(func() { s.serving.run(ctx, c.Node) })
 	s.every(ctx, s.keepUp(ctx))
 	s.every(ctx, s.guardWatches())
-	s.every(ctx, s.keys.listings.closeIdle)
 	return s, nil
 }
 

@@ -61,7 +61,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 		if f := k.reserveReads(x, p, t); f != nil {
 			return f
 		}
-		t.Explicit = true // no other node sees it
+		t.Head = t.Guard() // no other node sees it
 		result, at := k.store.Read(t)
 		if k.store.Unloaded(at) {
 			return isLoading
@@ -102,6 +102,7 @@ type txnStepReply struct {
 	ContentType string     `json:"content_type,omitempty"`
 	TTL         int64      `json:"ttl_ms,omitempty"` // only for a read or an add
 	ExpiresIn   int64      `json:"expires_in_ms,omitempty"`
+	Lock        bool       `json:"lock,omitempty"`    // only for a read
 	Deleted     *int       `json:"deleted,omitempty"` // only for a prefix
 	Kept        int        `json:"kept,omitempty"`    // keys of locks below this prefix
 	jsonValue              // only for a read or an add
@@ -123,14 +124,18 @@ func inJSON(value []byte) jsonValue {
 }
 
 func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Result) *failure {
+	name, steps := "then", t.Then
+	if result.Txn.Failed > 0 {
+		name, steps = "else", t.Else
+	}
+
 	switch {
+	case result.Refusal != 0:
+		return lockRefused(result.Refusal, steps[result.Txn.Refused-1].Key)
 	case result.Txn.TooLarge:
 		return refuse(http.StatusRequestEntityTooLarge, "too_large", "nothing was done: the transaction reads more than %d bytes of values; read fewer keys", kv.TxnReadBytesMax)
 	case result.Txn.NotANumber > 0:
-		name, steps, n := "then", t.Then, result.Txn.NotANumber-1
-		if result.Txn.Failed > 0 {
-			name, steps = "else", t.Else
-		}
+		n := result.Txn.NotANumber - 1
 		return refuse(http.StatusConflict, "not_a_number", "nothing was done: %s[%d] cannot add to key %q: its value or the sum is not a 64-bit decimal integer", name, n, steps[n].Key)
 	case result.ConditionFailed():
 		f := conditionFailed(result.Existed, result.Current)
@@ -139,13 +144,14 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 		f.message = fmt.Sprintf("nothing was done: condition if[%d] failed for key %q: %s", n, t.If[n].Key, found)
 		return f
 	}
-	steps, reply := t.Executed(result), txnReply{Succeeded: result.Txn.Failed == 0}
+	reply := txnReply{Succeeded: result.Txn.Failed == 0}
 	if !result.Txn.Forgotten {
 		reply.Results = make([]txnStepReply, len(steps))
 	}
 	for i := range reply.Results {
 		r := &result.Txn.Steps[i]
 		reply.Results[i] = txnStepReply{Key: steps[i].Key, Existed: r.Existed, Version: r.ModIndex, ContentType: r.ContentType, TTL: r.TTL.Milliseconds()}
+		reply.Results[i].Lock = r.Lock
 		if steps[i].Op == kv.Add && steps[i].TTL == 0 && r.TTL != 0 {
 			steps[i].KeepTTL = true // as the state machine has taken it
 		}

@@ -28,6 +28,9 @@ type Cursor struct {
 	Index   raft.Index
 }
 
+// String returns the form that ParseCursor reads.
+func (c Cursor) String() string { return fmt.Sprintf("%016x-%d", uint64(c.Cluster), c.Index) }
+
 // noCursor is the id of the server-sent event `reset`. After an empty id, a browser would go back to the cursor in its URL.
 const noCursor = "none"
 
@@ -225,6 +228,9 @@ func appendUpToValue(b []byte, c kv.Change, text bool) []byte {
 	b = append(AppendEscaped(b, c.Item.ContentType), '"')
 	if ttl := c.Item.TTL(); ttl != 0 {
 		b = strconv.AppendInt(append(b, `,"ttl_ms":`...), ttl.Milliseconds(), 10)
+	}
+	if kv.LockToken(c.Key, c.Item) != 0 {
+		b = append(b, `,"lock":true`...)
 	}
 	if c.Renewed {
 		b = append(b, `,"renewed":true`...)

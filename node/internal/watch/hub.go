@@ -1,5 +1,6 @@
 // Package watch turns the changes of a kv.Store into the streams of GET /v1/watch; node/API.md describes them. A Hub keeps the latest
 // changes once for all watchers. A Watcher is only a position in this history, so the state machine never waits for a reader.
+// The Hub also keeps recent versions of the keys, from which listings and the states of watchers are read; see versions.go.
 //
 // The package does no I/O and has no clock or goroutine, so the server and the simulator run the same code.
 package watch
@@ -19,7 +20,7 @@ const (
 	// changeBytes is the memory of a change in the history without its key and value: its item, its entry, and its place in a group.
 	changeBytes = 256
 	// heldMax is how many histories full of changes may pass while a watcher sends one entry, which it keeps in memory all this time. The
-	// replaced values that states still need may take as many histories of memory.
+	// replaced versions may take as many histories of memory.
 	heldMax = 3
 	// wakeDirectlyMax is the number of watchers that the state machine wakes by itself. More would delay the next entry.
 	wakeDirectlyMax = 32
@@ -56,7 +57,7 @@ func (f Filter) overlaps(prefix string) bool {
 
 func (f Filter) reports(c *kv.Change) bool { return (f.Renewals || !c.Renewed) && f.selects(c.Key) }
 
-// group is the watchers and listings with the same filter. Its entries are those of the history that concern the filter, after the entry `since`.
+// group is the watchers with the same filter. Its entries are those of the history that concern the filter, after the entry `since`.
 type group struct {
 	filter  Filter
 	since   raft.Index
@@ -64,7 +65,6 @@ type group struct {
 	lost    raft.Index // the last entry that concerns the filter, or may do so, and has left the history
 	members int
 	idle    []*Watcher // wait for the next entry; see Watcher.place
-	states  []*state   // that these watchers are sending, and those of the listings
 }
 
 // Hub serves the watchers of one node. It is safe for concurrent use.
@@ -87,9 +87,8 @@ type Hub struct {
 	holders  map[*Watcher]int64 // watchers that hold an entry outside the history, with the value of `passed` when they began
 	sweepAt  int64              // value of `passed` for the next look at the holders
 
-	states    []*state         // of all groups
-	kept      map[*kv.Item]int // replaced items, with the number of states that need each
-	keptBytes int64
+	versions versions
+	states   uint64 // counts the states that watchers have begun
 
 	resets atomic.Uint64
 }
@@ -100,7 +99,7 @@ func NewHub(store *kv.Store, historyBytes int, spawn func(func())) *Hub {
 	h := &Hub{
 		store: store, bytesMax: int64(historyBytes), spawn: spawn,
 		groups: map[Filter]*group{}, prefixes: map[int]int{}, watchers: map[*Watcher]bool{}, holders: map[*Watcher]int64{},
-		kept: map[*kv.Item]int{},
+		versions: newVersions(heldMax*int64(historyBytes), 0),
 	}
 	h.stop = store.Observe(h)
 	return h
@@ -128,19 +127,6 @@ func (h *Hub) End(reason string) {
 	}
 }
 
-// Unchanged reports whether it is certain that no entry after `from` and up to `to` has a selected change. The store must have applied `to`.
-func (h *Hub) Unchanged(from, to raft.Index, selects func(*kv.Change) bool) bool {
-	if from == to {
-		return true
-	}
-	h.mu.Lock()
-	known, entries := from >= h.floor, slices.Clone(after(h.history, from)) // the state machine must not wait for the search
-	h.mu.Unlock()
-	return known && !slices.ContainsFunc(entries, func(e *entry) bool {
-		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return !c.Renewed && selects(&c) })
-	})
-}
-
 // ChangesMax is the limit that kv.Observer describes. A change with the longest key needs less than 1 KiB, so the entry fits into the history.
 func (h *Hub) ChangesMax() int { return int(min(changesMax, h.bytesMax>>10)) }
 
@@ -164,15 +150,14 @@ func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
 		}
 	}
 	h.history = append(h.history, e)
-	h.eachGroup(changes, func(g *group, c *kv.Change) {
-		h.keepReplaced(g, c)
+	h.eachGroup(changes, func(g *group) {
 		if n := len(g.entries); n == 0 || g.entries[n-1] != e {
 			g.entries = append(g.entries, e)
 			h.wake(g)
 		}
 	})
 	h.charge(e.bytes)
-	h.limitKept()
+	h.versions.record(index, changes)
 }
 
 // charge counts more memory of the history, and drops the oldest entries that no longer fit.
@@ -184,7 +169,7 @@ func (h *Hub) charge(bytes int64) {
 		h.history[0], h.history = nil, h.history[1:]
 		h.floor = old.index
 		h.bytes -= old.bytes
-		h.eachGroup(old.changes, func(g *group, _ *kv.Change) {
+		h.eachGroup(old.changes, func(g *group) {
 			if g.lost = old.index; len(g.entries) > 0 && g.entries[0] == old {
 				g.entries[0], g.entries = nil, g.entries[1:]
 			}
@@ -216,13 +201,12 @@ func (h *Hub) Jumped(index raft.Index) {
 		g.since, g.lost, g.entries = index, index, nil
 		h.wake(g)
 	}
-	for len(h.states) > 0 {
-		h.dropState(h.states[0])
-	}
+	h.versions.bookmarks.dropAll(func(*bookmark) bool { return true })
+	h.versions = newVersions(h.versions.bytesMax, index)
 }
 
 // eachGroup calls visit for each change with each group that it concerns.
-func (h *Hub) eachGroup(changes []kv.Change, visit func(*group, *kv.Change)) {
+func (h *Hub) eachGroup(changes []kv.Change, visit func(*group)) {
 	if len(h.groups) == 0 {
 		return
 	}
@@ -231,7 +215,7 @@ func (h *Hub) eachGroup(changes []kv.Change, visit func(*group, *kv.Change)) {
 		if c.Prefix {
 			for _, g := range h.groups { // in any order, because the groups do not affect each other
 				if g.filter.overlaps(c.Key) {
-					visit(g, c)
+					visit(g)
 				}
 			}
 			continue
@@ -239,10 +223,10 @@ func (h *Hub) eachGroup(changes []kv.Change, visit func(*group, *kv.Change)) {
 
 		visitBoth := func(key string, prefix bool) {
 			if g := h.groups[Filter{Key: key, Prefix: prefix}]; g != nil && !c.Renewed {
-				visit(g, c)
+				visit(g)
 			}
 			if g := h.groups[Filter{Key: key, Prefix: prefix, Renewals: true}]; g != nil {
-				visit(g, c)
+				visit(g)
 			}
 		}
 		visitBoth(c.Key, false)
@@ -285,11 +269,6 @@ func (g *group) isIdle(w *Watcher) bool { return w.place < len(g.idle) && g.idle
 func (h *Hub) join(w *Watcher, f Filter) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w.group = h.joinGroup(f)
-	h.watchers[w] = true
-}
-
-func (h *Hub) joinGroup(f Filter) *group {
 	g := h.groups[f]
 	if g == nil {
 		g = &group{filter: f, since: h.at, lost: h.floor}
@@ -297,7 +276,8 @@ func (h *Hub) joinGroup(f Filter) *group {
 		h.countPrefix(f, +1)
 	}
 	g.members++
-	return g
+	w.group = g
+	h.watchers[w] = true
 }
 
 func (h *Hub) leave(w *Watcher) {
@@ -310,13 +290,12 @@ func (h *Hub) leave(w *Watcher) {
 		g.idle[w.place] = g.idle[last]
 		g.idle[last], g.idle = nil, g.idle[:last]
 	}
-	h.dropState(w.state)
+	if w.state != nil {
+		h.versions.bookmarks.remove(w.state)
+	}
 	delete(h.watchers, w)
 	delete(h.holders, w)
-	h.leaveGroup(g)
-}
 
-func (h *Hub) leaveGroup(g *group) {
 	g.members--
 	if g.members == 0 {
 		delete(h.groups, g.filter)

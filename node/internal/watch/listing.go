@@ -5,61 +5,71 @@ import (
 	"raftlab/raft"
 )
 
-// Listing keeps one state of a tree readable from page to page. It is the state of a watch without its stream: it costs only the items that
-// writes replace ahead of its reader, and the Hub drops it if they need too much memory. A Listing is safe for concurrent use.
+// Listing is the request for a page of the state after one entry. It has all that any node needs to know about the pages before it.
 type Listing struct {
-	hub    *Hub
-	state  *state
-	opened kv.Position // of the store
+	ID                uint64 // tells apart the readers of one state; 0 for all that have none
+	Prefix, Delimiter string
+	At                raft.Index
+	After             string
+	Left              int // the number of entries on this page and all later ones; 0 if unknown
 }
 
-// OpenListing begins to keep the keys with a prefix that sort after `after`, and returns the current keys of the store. The caller must
-// close the Listing.
+// bookmarkAfter returns the bookmark of the Listing behind an entry, which can be a whole branch.
+func (l Listing) bookmarkAfter(name string) *bookmark {
+	branch, isBranch := kv.Branch(name, l.Prefix, l.Delimiter)
+	if isBranch {
+		name = branch + afterAllKeys
+	}
+	return &bookmark{prefix: l.Prefix, at: l.At, id: l.ID, after: name}
+}
+
+// Continue returns a view with the state of a Listing. It is right for the entries after Listing.After, unless ok is false. The store must
+// have applied Listing.At.
 //
-// The Listing shows the state after the entry `at`, or the current state if `at` is 0. It lacks the items that were replaced between `at`
-// and now, so the caller must check that there are none.
-func (h *Hub) OpenListing(prefix, after string, at raft.Index) (l *Listing, current kv.View) {
-	h.store.WithView(func(view kv.View) {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if at == 0 {
-			at = view.At.Index
-		}
-
-		current = view
-		l = &Listing{hub: h, opened: view.At, state: h.addState(h.joinGroup(Filter{Key: prefix, Prefix: true}), at)}
-		l.state.sent = after
-	})
-	return l, current
-}
-
-// At returns the entry whose state the Listing shows.
-func (l *Listing) At() raft.Index { return l.state.at }
-
-// Opened returns the last entry that the store had applied when the Listing was opened.
-func (l *Listing) Opened() kv.Position { return l.opened }
-
-// After returns a view that is right for the keys after `after`, and frees the earlier ones. The result ok is false if the Listing no longer
-// has all these keys.
-func (l *Listing) After(after string) (view kv.View, ok bool) {
-	h, s := l.hub, l.state
+// A node that may lack versions, as after its restart, counts the entries: the view has no false ones, so their number shows whether any
+// are missing. The bookmark remembers the result, which keeps the cost of a listing linear.
+func (h *Hub) Continue(l Listing) (view kv.View, ok bool) {
+	mark := l.bookmarkAfter(l.After)
+	mustCount := false
 	h.store.WithView(func(current kv.View) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		ok = !s.dropped && after >= s.sent
-		if ok {
-			s.sent = after
-			h.release(s, after)
-			view = current.AsOf(s.at, s.replaced.Copy())
+		view = h.versions.asOf(current, l.At)
+
+		former := h.versions.bookmarks.find(mark)
+		ok = l.At >= h.versions.floor || former.covers(mark.after)
+		wasJustRefused := former != nil && former.refusedLeft > 0 && l.Left > former.refusedLeft/2
+		mustCount = !ok && l.Left > 0 && !wasJustRefused
+		if ok || mustCount {
+			mark.isComplete = ok
+			h.versions.bookmarks.place(mark)
 		}
 	})
+	if !mustCount {
+		return view, ok
+	}
+
+	ok = view.Count(l.Prefix, l.Delimiter, l.After) == l.Left
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	mark.isComplete = ok
+	if !ok {
+		mark.refusedLeft = l.Left
+	}
 	return view, ok
 }
 
-// Close frees the Listing. Call it once.
-func (l *Listing) Close() {
-	l.hub.mu.Lock()
-	defer l.hub.mu.Unlock()
-	l.hub.dropState(l.state)
-	l.hub.leaveGroup(l.state.group)
+// Deliver notes that the reader of a Listing gets the entries up to `next`, or all that are left if `next` is empty. Their old versions are
+// then the first to go, so the reader may overwrite or delete any amount of them.
+func (h *Hub) Deliver(l Listing, next string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	mark := l.bookmarkAfter(next)
+	mark.isComplete = l.At >= h.versions.floor || h.versions.bookmarks.find(mark).covers(mark.after)
+	switch {
+	case next == "":
+		h.versions.bookmarks.remove(mark)
+	case mark.isComplete:
+		h.versions.bookmarks.place(mark)
+	}
 }

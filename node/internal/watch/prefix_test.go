@@ -88,7 +88,7 @@ func TestAStateEndsIfADeletedPrefixDoesNotFitIntoItsMemory(t *testing.T) {
 	w, _ := f.inState()
 	f.apply(kv.Step{Op: kv.DeletePrefix, Key: "app/"})
 
-	if _, _, err := w.Next(nil); err != ErrSlow || f.hub.keptBytes != 0 {
-		t.Errorf("the stream has the error %v and keeps %d bytes, want ErrSlow and none", err, f.hub.keptBytes)
+	if _, _, err := w.Next(nil); err != ErrSlow || f.versionsBytes() != 0 {
+		t.Errorf("the stream has the error %v and keeps %d bytes, want ErrSlow and none", err, f.versionsBytes())
 	}
 }

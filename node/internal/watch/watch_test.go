@@ -132,7 +132,7 @@ func TestAReaderThatStopsKeepsOnlyBoundedMemory(t *testing.T) {
 	for i := range 10 {
 		f.put(fmt.Sprint(i), large)
 	}
-	if f.hub.bytes > history || f.hub.keptBytes != 0 || len(between.group.entries) > 2 {
+	if f.hub.bytes > history || f.versionsBytes() > heldMax*history || len(between.group.entries) > 2 {
 		t.Errorf("the hub keeps %d bytes, and %d entries for the watchers", f.hub.bytes, len(between.group.entries))
 	}
 	for _, w := range []*Watcher{inChange, inState} {
@@ -194,8 +194,8 @@ func TestOnlyAWatcherThatAsksLearnsOfARenewal(t *testing.T) {
 	f.read(plain)
 	f.read(asks)
 	f.apply(kv.Step{Op: kv.Renew, Key: "k"})
-	if got := f.read(plain); woken != 0 || got != "" || !f.hub.Unchanged(1, 2, everything.reports) {
-		t.Errorf("a renewal woke a watcher %d times, and sent it %s; want nothing, and no change for lists", woken, got)
+	if got := f.read(plain); woken != 0 || got != "" || f.versionsBytes() != 0 {
+		t.Errorf("a renewal woke a watcher %d times, and sent it %s; want nothing, and no old version", woken, got)
 	}
 	if got := f.read(asks); !strings.Contains(got, `"version":1,`) || !strings.Contains(got, `"renewed":true`) {
 		t.Errorf("the watcher that asks got %s, want a renewal with the old version", got)
@@ -238,8 +238,8 @@ func TestASlowReaderGetsItsExactStateWhateverIsWrittenMeanwhile(t *testing.T) {
 				sent++
 			}
 		}
-		if !maps.Equal(got, want) || sent != len(want) || f.hub.keptBytes != 0 {
-			t.Fatalf("seed %d: got %d keys %v, want %v; the hub still keeps %d bytes", seed, sent, got, want, f.hub.keptBytes)
+		if !maps.Equal(got, want) || sent != len(want) || f.hub.versions.bookmarks.sorted.Len() != 0 {
+			t.Fatalf("seed %d: got %d keys %v, want %v; or the hub has kept the bookmark", seed, sent, got, want)
 		}
 	}
 }

@@ -37,8 +37,8 @@ type Request struct {
 type Watcher struct {
 	hub   *Hub
 	group *group
-	place int    // position in group.idle, if the watcher is there; guarded by Hub.mu
-	state *state // nil unless the watcher is sending one; guarded by Hub.mu
+	place int       // position in group.idle, if the watcher is there; guarded by Hub.mu
+	state *bookmark // nil unless the watcher is sending one; guarded by Hub.mu
 	out   encoder
 
 	at    raft.Index // the stream has all changes up to this entry, once `held` is sent
