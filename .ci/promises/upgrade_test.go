@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// The previous release has the format level 7, which takes all expiring JSON with a token for a lock, and knows no marks.
+// The previous release has the format level 8, which lets any write replace a contender, and keeps a listing on one node.
 func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, t.TempDir(), randomSubnet(), 3)
@@ -24,6 +24,7 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	release := c.holdLock(previous, "locks/held")
 	acknowledged := c.writeMeanwhile()
 	turns := c.contendMeanwhile("locks/contended")
+	listing := c.beginListing("listed/")
 
 	var counts []string
 	count := func(node int, key string) {
@@ -36,6 +37,7 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 		c.succeed(node, http.MethodDelete, "/v1/kv?prefix=locks/", "deletion-"+step, "")
 		c.expectTaken(node, "locks/held")
 		c.expectTaken(node, "locks/script")
+		listing.continueAt(node)
 		turns.awaitBothReleases()
 	}
 
@@ -55,6 +57,14 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	r, err := c.ask(0, http.MethodGet, "/v1/kv/locks/login/ada", nil, nil)
 	if err != nil || r.Status != http.StatusNotFound {
 		t.Errorf("after the upgrade, the deletion of a prefix has kept data with a token: status %d, %v", r.Status, err)
+	}
+	for listing.seen < listedKeys {
+		listing.continueAt(listing.seen % len(c.addresses))
+	}
+	c.putExpiring("locks/new/holder", `{"token":0}`, map[string]string{"Raft-Lock": "true"})
+	r, err = c.ask(0, http.MethodPut, "/v1/kv/locks/new/holder", nil, []byte("data"))
+	if err != nil || r.Status != http.StatusConflict {
+		t.Errorf("after the upgrade, a write over a new lock has the status %d: %v", r.Status, err)
 	}
 	turns.end()
 	release()
@@ -77,7 +87,7 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	c.stop(2)
 	c.launch(2, previous)
 	c.awaitEnd(2)
-	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 8") {
+	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 9") {
 		t.Errorf("the old release does not name the level that it lacks:\n%s", log)
 	}
 }
