@@ -147,6 +147,7 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 			storedValue
 			ETag string
 			Size int
+			Lock *bool // nil for a permanent key, and from a node below format.Explicit
 		}
 		Prefixes []string
 		Next     string
@@ -165,7 +166,13 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 		if k.Version == 0 {
 			return page{}, noVersion(k.Key)
 		}
-		entries = append(entries, Entry{Key: k.Key, Value: k.value(), Size: k.Size, IsLock: k.Lock, Cursor: reply.Cursor})
+		v := k.value()
+		if k.Lock != nil {
+			v.IsLock = *k.Lock
+		} else {
+			v.IsLock = tokenOf(v) != 0 && strings.Contains(k.Key, "/") // as such a node decides
+		}
+		entries = append(entries, Entry{Key: k.Key, Value: v, Size: k.Size, IsLock: v.IsLock, Cursor: reply.Cursor})
 	}
 	for _, prefix := range reply.Prefixes {
 		entries = append(entries, Entry{Key: prefix, IsPrefix: true, Cursor: reply.Cursor})
