@@ -99,9 +99,10 @@ func (c *Client) readPageAfter(ctx context.Context, w *call, previous *answer) (
 		return c.readPage(ctx, w)
 	}
 
+	nodes := uint32(len(c.nodes))
 	for try := uint32(0); ; try++ {
-		w.firstNode = new((previous.node + try) % uint32(len(c.nodes)))
-		isDown := try > 0 && recent(&c.silent[*w.firstNode])
+		w.firstNode = new((previous.node + try) % nodes)
+		isDown := try > nodes && recent(&c.silent[*w.firstNode]) // a short failure of the preferred node gets a second try
 		if isDown {
 			w.firstNode = nil
 		}
