@@ -135,6 +135,7 @@ func (l *Lease) remove(ctx context.Context, within time.Duration) error {
 	_, err := l.client.retry(ctx, removal)
 	if hasCode(err, reused) || hasCode(err, forgotten) {
 		removal.key = ""
+		removal.since = 0 // a node refuses it without the key
 		_, err = l.client.retry(ctx, removal)
 	}
 	if err == nil {
