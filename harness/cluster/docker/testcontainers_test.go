@@ -1,6 +1,9 @@
 package docker
 
 import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +16,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -100,7 +104,8 @@ func TestAKillIsACrashWhateverTheStopSignalIs(t *testing.T) {
 
 // mockDaemon is a Docker daemon without a registry, which has only the image `store`. It refuses to create anything.
 type mockDaemon struct {
-	host string
+	host    string
+	handler http.Handler
 
 	mu    sync.Mutex
 	posts []string
@@ -132,6 +137,7 @@ func newMockDaemon(t *testing.T, id string) *mockDaemon {
 		}
 	}))
 	t.Cleanup(server.Close)
+	d.handler = server.Config.Handler
 	d.host = "tcp://" + server.Listener.Addr().String()
 	return d
 }
@@ -215,6 +221,31 @@ func TestTheCommandLeadsTestcontainersToTheDockerContext(t *testing.T) {
 	daemon := newMockDaemon(t, "one")
 
 	said := startAs(t, "command", "", "DOCKER_CONFIG="+writeContext(t, daemon.host))
+
+	if !daemon.asked(createsNetwork) {
+		t.Errorf("the daemon got %q, and the command has said:\n%s", daemon.posts, said)
+	}
+}
+
+func TestTheCommandGivesTestcontainersTheCertificatesOfTheContext(t *testing.T) {
+	daemon := newMockDaemon(t, "one")
+	server := httptest.NewTLSServer(daemon.handler)
+	defer server.Close()
+	dir := writeContext(t, "tcp://"+server.Listener.Addr().String())
+
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate := &fstest.MapFile{Data: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})}
+	err = os.CopyFS(fmt.Sprintf("%s/contexts/tls/%x/docker", dir, sha256.Sum256([]byte("far"))), fstest.MapFS{
+		"ca.pem": certificate, "cert.pem": certificate, "key.pem": {Data: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	said := startAs(t, "command", "", "DOCKER_CONFIG="+dir)
 
 	if !daemon.asked(createsNetwork) {
 		t.Errorf("the daemon got %q, and the command has said:\n%s", daemon.posts, said)

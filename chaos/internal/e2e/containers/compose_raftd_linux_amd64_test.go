@@ -92,11 +92,11 @@ func (c runningCluster) voters() (all []string) {
 	return all
 }
 
-func (c runningCluster) lab(args string) (code int) {
+func (c runningCluster) lab(args string) (output string, code int) {
 	c.t.Helper()
-	output, code := e2e.Shell(c.t, ".", fmt.Sprintf("raftlab %s --project %s --token-file %[3]s/token --out %[3]s/runs", args, c.name, c.dir))
+	output, code = e2e.Shell(c.t, ".", fmt.Sprintf("raftlab %s --project %s --token-file %[3]s/token --out %[3]s/runs", args, c.name, c.dir))
 	c.t.Logf("raftlab %s: exit code %d\n%s", args, code, output)
-	return code
+	return output, code
 }
 
 func TestChurnInARunningClusterLeavesItsMembersAndData(t *testing.T) {
@@ -113,7 +113,7 @@ func TestChurnInARunningClusterLeavesItsMembersAndData(t *testing.T) {
 		fault        string
 		code, voters int
 	}{{"add", 0, 4}, {"add", 0, 5}, {"add", 3, 5}, {"remove n3", 64, 5}, {"remove lab1", 0, 4}} {
-		code := c.lab("fault " + step.fault)
+		_, code := c.lab("fault " + step.fault)
 		voters := c.voters()
 		if code != step.code || len(voters) != step.voters {
 			t.Errorf("after fault %s, the exit code is %d, and the voters are %q; want %+v", step.fault, code, voters, step)
@@ -128,6 +128,19 @@ func TestChurnInARunningClusterLeavesItsMembersAndData(t *testing.T) {
 	}
 	if value := c.compose("exec -T n3 /raftd get mine --token-file /token"); !strings.Contains(value, "kept") {
 		t.Errorf("the user's key has the value %q", value)
+	}
+}
+
+func TestAHealSaysThatTheAddedMemberHasLeft(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startRunningCluster(t)
+	c.lab("fault add")
+
+	said, _ := c.lab("fault heal")
+
+	if !strings.Contains(said, "lab1 left the cluster; its nodes are n1 n2 n3") {
+		t.Errorf("fault heal says:\n%s", said)
 	}
 }
 
@@ -146,7 +159,7 @@ func TestAnAddedMemberLeavesEvenIfComposeHasRemovedItsContainer(t *testing.T) {
 
 	c.compose("up -d")
 	c.compose("exec -T n1 /raftd put mine again --token-file /token --timeout 1m")
-	code := c.lab("fault heal")
+	_, code := c.lab("fault heal")
 	voters := c.voters()
 	if code != 0 || len(voters) != 3 {
 		t.Errorf("fault heal has the exit code %d, and leaves the voters %q", code, voters)
