@@ -94,6 +94,7 @@ func (c *Client) sendWrite(ctx context.Context, w *call) (*answer, error) {
 // Idempotency-Since, so the cluster would not recognise it for ever, and no other attempt may take effect beside it. If its outcome is
 // unknown, the later attempts therefore have the oldest index, which the cluster has already forgotten: they can only fetch the stored answer.
 func (c *Client) attemptOvertaken(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
+	w.merger = nil // it would send the write again by itself after an unclear answer
 	w.since = 0
 	defer func() { w.since = 1 }()
 	return c.attempt(ctx, node, w, patience)

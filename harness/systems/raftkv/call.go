@@ -141,6 +141,7 @@ func (c *call) checkRetry(x *exchange) {
 	case first == nil && x.mishap.hidesEffect():
 		c.unclear = retry
 	case first == nil || first.Method != retry.Method || first.Header.Get(key) != retry.Header.Get(key):
+	case first.Header.Get(since) == "" && retry.Header.Get(since) == "1": // an overtaken write, whose retry can only fetch the stored answer
 	case first.Header.Get(since) != retry.Header.Get(since):
 		c.app.report("the Go client has changed " + since + " in the retry of a write that may have taken effect")
 	}
