@@ -88,6 +88,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = deleteKey(newSession(command, args, stdout, stderr))
 	case "list":
 		err = listKeys(newSession(command, args, stdout, stderr))
+	case "import":
+		err = importKeys(newSession(command, args, stdout, stderr))
 	case "watch":
 		err = watchKeys(newSession(command, args, stdout, stderr))
 	case "lock":
@@ -105,7 +107,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		}
 		return run(append(slices.Clone(args), "--help"), stdout, stderr)
 	default:
-		err = misused("unknown command %q; the commands are serve, get, put, delete, list, watch, lock, "+
+		err = misused("unknown command %q; the commands are serve, get, put, delete, list, import, watch, lock, "+
 			"status, members, health, backup, restore, recover, wal and version", command)
 	}
 	return report(err, stderr)

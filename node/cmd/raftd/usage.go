@@ -25,6 +25,7 @@ const usage = `  raftd serve [flags]                                       run a
   raftd delete --prefix PREFIX [--json]                     delete all keys with a prefix, and print the count
   raftd list PREFIX [--json]                                list the keys with a prefix; --json includes their values
   raftd list PREFIX --count | --delimiter /                 count them, or list one level of their tree
+  raftd import FILE [--json]                                write the keys that raftd list --json printed; - reads them from stdin
   raftd watch PREFIX [--json]                               print the keys with a prefix, then stream changes
   raftd lock NAME -- COMMAND ARGS...                        run a command under a lock, with the fencing token in RAFTD_LOCK_TOKEN
   raftd status [--json]                                     show each node's status
@@ -46,6 +47,7 @@ var examples = map[string]string{
 	"raftd put":            "config/color blue --ttl 1h",
 	"raftd delete":         "--prefix config/",
 	"raftd list":           "config/ --delimiter /",
+	"raftd import":         "config.jsonl --nodes n1:8000",
 	"raftd watch":          "config/ --json",
 	"raftd lock":           "schema -- ./migrate.sh",
 	"raftd status":         "--nodes n1:8000,n2:8000,n3:8000",

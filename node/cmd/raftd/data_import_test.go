@@ -1,0 +1,127 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"raftlab/node/client"
+	"raftlab/node/internal/kv"
+)
+
+func saved(t *testing.T, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "export.json")
+	err := os.WriteFile(name, []byte(text), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+// succeed runs a command in this process, and returns its output.
+func succeed(t *testing.T, m *member, args ...string) string {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	code := run(append(args, "--nodes", m.address, "--timeout", "1m"), &stdout, &stderr)
+	if code != exitOK {
+		t.Fatalf("raftd %s exited with %d: %s", args[0], code, &stderr)
+	}
+	return stdout.String()
+}
+
+func TestAnImportedExportListsLikeTheOriginalWithoutItsLocks(t *testing.T) {
+	t.Parallel()
+	from, to := start(t, "", t.TempDir()), start(t, "", t.TempDir())
+	from.ask(200, "PUT", "/v1/kv/binary", "\xff\x00", "Content-Type", "application/octet-stream")
+	from.ask(200, "PUT", "/v1/kv/empty", "")
+	from.ask(200, "PUT", "/v1/kv/json", ` {"a":"\ud800", "a":2}`, "Content-Type", "application/json")
+	from.ask(200, "PUT", "/v1/kv/largest", strings.Repeat("\xff", kv.ValueBytesMax))
+	from.ask(200, "PUT", "/v1/kv/like/a-lock?ttl=1h", `{"token":0}`, "Raft-Lock", "false")
+	for i := range kv.TxnStepsMax + 10 {
+		from.ask(200, "PUT", fmt.Sprint("/v1/kv/", strings.Repeat("%01", 500), i), strings.Repeat("ä\r\n", i*20))
+	}
+	want := succeed(t, from, "list", "--json")
+	from.ask(200, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, "Raft-Lock", "true", "If-None-Match", "*")
+	to.put("empty", "replaced")
+
+	report := succeed(t, to, "import", "--json", saved(t, succeed(t, from, "list", "--json")))
+	if report != `{"imported":143,"skipped_locks":1}`+"\n" {
+		t.Errorf("the import printed %s", report)
+	}
+	changing := regexp.MustCompile(`,"(version|expires_in_ms)":\d+`)
+	got := succeed(t, to, "list", "--json")
+	if changing.ReplaceAllString(got, "") != changing.ReplaceAllString(want, "") {
+		t.Errorf("the imported keys differ from the original ones: %d bytes instead of %d", len(got), len(want))
+	}
+}
+
+func TestAnExportIsTheSameHoweverItWasSaved(t *testing.T) {
+	const first, second = `{"key":"ä","version":7,"content_type":"text/plain","value":"a\r\nb"}`, `{"key":"b","base64":"/w==","ttl_ms":5000,"expires_in_ms":1}`
+	const lines = first + "\n" + second + "\n"
+	want := []client.Entry{
+		{Key: "ä", Value: client.Value{Data: []byte("a\r\nb"), ContentType: "text/plain"}},
+		{Key: "b", Value: client.Value{Data: []byte{0xff}, ContentType: "application/octet-stream", TTL: 5 * time.Second}},
+	}
+
+	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(lines) // valid UTF-8 can always be encoded
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	fmt.Fprint(packer, lines)
+	packer.Close()
+
+	for name, text := range map[string]string{
+		"as printed":         lines,
+		"by Notepad":         "\ufeff" + first + "\r\n\r\n" + second,
+		"by PowerShell":      wide,
+		"by gzip":            packed.String(),
+		"indented":           strings.ReplaceAll(lines, `,"`, ",\n  \""),
+		"as an array":        "[\n" + first + ",\n" + second + "\n]\n",
+		"from an older node": strings.Replace(lines, `"ttl_ms":5000,"expires_in_ms":1`, `"expires_in_ms":5000`, 1),
+	} {
+		got, err := readExport([]string{saved(t, text)})
+		if err != nil || !reflect.DeepEqual(got.entries, want) {
+			t.Errorf("%s: got %+v and the error %v", name, got.entries, err)
+		}
+	}
+}
+
+func TestABadExportIsRefusedWithItsLineBeforeAnyRequest(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"key":"b","val`:                       "cut off",
+		`[{"key":"b","value":""},`:              "cut off",
+		`[{"key":"b","value":""}`:               "cut off",
+		`config/color`:                          "expected the output of raftd list --json",
+		`17`:                                    "not a JSON object",
+		`{"prefix":"app/"}`:                     `unknown field "prefix"`,
+		`{"key":"b","value":7}`:                 `"value" has an invalid type`,
+		`{"key":"b","base64":"!"}`:              `"base64" has an invalid type or value`,
+		`{"key":"b","version":7}`:               "either a value or base64",
+		`{"key":"b","value":"","base64":""}`:    "either a value or base64",
+		`{"value":""}`:                          "1 to 512 bytes",
+		`{"key":"a","value":"2"}`:               "also in line 1",
+		`{"key":"b","value":"","ttl_ms":5}`:     "ttl_ms must be between",
+		"{\"key\":\"b\",\"value\":\"caf\xe9\"}": "not valid UTF-8",
+
+		`{"key":"b","value":"","content_type":"text/csv"}`:                      "content_type must be",
+		`{"key":"b","value":"{","content_type":"application/json"}`:             "not valid JSON",
+		`{"key":"b","value":"` + strings.Repeat("x", kv.ValueBytesMax+1) + `"}`: "larger than",
+	} {
+		var stdout, stderr strings.Builder
+		code := run([]string{"import", saved(t, `{"key":"a","value":"1"}`+"\n"+line), "--nodes", freeAddress(t)}, &stdout, &stderr)
+
+		got := stderr.String()
+		if code != exitFailure || !strings.Contains(got, "line 2") || !strings.Contains(got, want) || !strings.Contains(got, "nothing was imported") {
+			t.Errorf("%.60s: exit code %d and %q, want an error in line 2 with %q", line, code, got, want)
+		}
+	}
+}
