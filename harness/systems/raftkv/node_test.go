@@ -8,6 +8,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
+	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
@@ -26,6 +27,7 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 	}
 	s := New(Options{Binary: binary})
 	defer s.Close()
+	holdToDescription(t, s)
 	c, err := process.Start(kvdtest.Deadline(t, 30*time.Second), s, process.Options{Nodes: 3, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +131,7 @@ func cutOff(t *testing.T, c *process.Cluster, client harness.Client, node string
 	}
 }
 
-func TestRaftdPassesTheWorkloadsWatchLeaseAndLock(t *testing.T) {
+func TestRaftdPassesTheWorkloadsWatchLeaseLockAndTrees(t *testing.T) {
 	testenv.Long(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
@@ -137,10 +139,15 @@ func TestRaftdPassesTheWorkloadsWatchLeaseAndLock(t *testing.T) {
 	}
 	s := New(Options{Binary: binary})
 	defer s.Close()
+	holdToDescription(t, s)
 	c, err := process.Start(kvdtest.Deadline(t, 30*time.Second), s, process.Options{Nodes: 3, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	kvdtest.Coordinates(t, c, func() harness.System { return s })
+	trees, err := workload.Find("trees")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kvdtest.Coordinates(t, c, func() harness.System { return s }, trees)
 }

@@ -64,6 +64,8 @@ type System struct {
 	holders   sync.Map    // by holderID: *holder
 	caches    sync.Map    // by the filter of a watch: cache
 	readiness readiness
+
+	inspect func(*http.Response, []byte) // gets what checkReply gets; only tests set it
 }
 
 var (

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// This file holds each reply against the tables of node/API.md. The lab sends only valid requests, so most 4xx errors are violations.
+// This file holds each reply against node/API.md and raftd's OpenAPI description. The lab sends only valid requests, so most 4xx errors are violations.
 
 // situation is what decides whether an error is allowed for a request.
 type situation struct {
@@ -108,6 +108,10 @@ func (s *System) mayForgetKeys() bool {
 
 // checkReply returns why node/API.md rules out a reply to a request for keys, or an empty string. It needs only the body of an error.
 func (s *System) checkReply(reply *http.Response, body []byte) string {
+	if s.inspect != nil {
+		s.inspect(reply, body)
+	}
+
 	in := situation{Request: reply.Request, ownCluster: s.isOwnCluster(), mayForgetKey: s.mayForgetKeys()}
 	problem := in.problemOf(reply, body)
 	if problem == "" {

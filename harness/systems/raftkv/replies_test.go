@@ -5,11 +5,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/harness"
 	"raftlab/internal/history/calls"
+	"raftlab/internal/node/openapitest"
 	"raftlab/linearizability"
 )
 
@@ -62,18 +65,54 @@ func TestOnlyTheRepliesOfTheAPIDocumentAreAllowed(t *testing.T) {
 	}
 }
 
-func TestEachAllowedErrorIsInTheAPIDocument(t *testing.T) {
-	page, err := os.ReadFile("../../../node/API.md")
+func description(t *testing.T) *openapitest.Description {
+	t.Helper()
+	text, err := os.ReadFile("../../../node/internal/server/openapi.json")
 	if err != nil {
 		t.Fatal(err)
 	}
+	d, err := openapitest.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// Any other error fails a run, so the description has each error that a run under faults can see.
+func TestEachAllowedErrorIsInTheOpenAPIDescription(t *testing.T) {
+	d := description(t)
 	for _, allowed := range allowedErrors {
 		for _, code := range allowed.codes {
-			if !strings.Contains(string(page), "`"+code+"`") {
-				t.Errorf("API.md lacks the error %s", code)
+			if !slices.Contains(d.ErrorCodes(fmt.Sprint(allowed.status)), code) {
+				t.Errorf("openapi.json lacks the error %d %s", allowed.status, code)
 			}
 		}
 	}
+}
+
+// holdToDescription fails the test if the adapter sees a reply that openapi.json rules out, or sees none.
+func holdToDescription(t *testing.T, s *System) {
+	d := description(t)
+	var bodies atomic.Int64
+	s.inspect = func(reply *http.Response, body []byte) {
+		isWhole := int64(len(body)) == reply.ContentLength
+		if isWhole {
+			bodies.Add(1)
+		} else {
+			body = nil
+		}
+
+		err := d.Check(reply.Request, reply.StatusCode, reply.Header, body)
+		if err != nil {
+			t.Error(err)
+		}
+	}
+
+	t.Cleanup(func() {
+		if bodies.Load() == 0 {
+			t.Error("no reply was held to openapi.json")
+		}
+	})
 }
 
 func TestA400IsABugOnEveryPathOfTheAdapter(t *testing.T) {

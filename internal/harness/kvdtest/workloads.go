@@ -13,12 +13,12 @@ import (
 	"raftlab/linearizability"
 )
 
-// Coordinates runs the workloads watch, lease and lock together on a cluster without faults, until each function that the system claims has
+// Coordinates runs the workloads watch, lease, lock and `more` together on a cluster without faults, until each function that the system claims has
 // succeeded and the checkers have decided. They must pass. Each workload calls `system`, because workloads cannot share a client program.
-func Coordinates(t *testing.T, c harness.Cluster, system func() harness.System) {
+func Coordinates(t *testing.T, c harness.Cluster, system func() harness.System, more ...workload.Workload) {
 	t.Helper()
 	var all sync.WaitGroup
-	for _, w := range []workload.Workload{workload.Watches, workload.Leases, workload.Locks} {
+	for _, w := range append(more, workload.Watches, workload.Leases, workload.Locks) {
 		all.Go(func() {
 			f, err := decided(t, c, system(), w)
 			if err != nil || f.Verdict != linearizability.Pass {

@@ -6,12 +6,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"raftlab/internal/testenv"
-	"raftlab/node/transport"
 )
 
 func apiPage(t *testing.T) string {
@@ -72,50 +70,4 @@ func runCurl(t *testing.T, arguments string) (code string, reply []byte, err err
 	err = command.Wait()
 	reply, _ = os.ReadFile(filepath.Join(command.Dir, "reply"))
 	return code, reply, err
-}
-
-func TestTheAPIPageNamesEveryRouteParameterAndError(t *testing.T) {
-	page := apiPage(t)
-	m := startOne(t, nil)
-	routes := append([]string{"GET " + transport.Path, "POST " + transport.SnapshotPath}, m.server.routeNames...)
-	for _, route := range routes {
-		if !strings.Contains(page, "`"+route+"`") {
-			t.Errorf("API.md does not name the route %s", route)
-		}
-	}
-	if len(m.server.routeNames) < 20 {
-		t.Errorf("only %d routes are registered, want at least 20", len(m.server.routeNames))
-	}
-	for _, name := range slices.Concat(listParameters, putParameters, watchParameters, joinParameters, transferParameters, []string{"verbose"}) {
-		if !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("API.md does not name the parameter %s", name)
-		}
-	}
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	code := regexp.MustCompile(`(?:refuse\((?:status|http\.Status\w+), |unavailable\(|pending\(|code: +|http\.Status\w+, |(?:noLeader|memberTooOld) += )"([a-z]+(?:_[a-z]+)*)"`)
-	found := map[string]bool{}
-	for _, file := range files {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		for _, c := range code.FindAllSubmatch(source, -1) {
-			found[string(c[1])] = true
-		}
-	}
-	delete(found, "ready") // part of the reply of GET /readyz, not an error code
-	for c := range found {
-		if !strings.Contains(page, "`"+c+"`") {
-			t.Errorf("API.md does not name the error %s", c)
-		}
-	}
-	if len(found) < 40 {
-		t.Errorf("only %d error codes were found in the source, want at least 40", len(found))
-	}
 }

@@ -6,11 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -348,6 +350,7 @@ func doWith(t testing.TB, client *http.Client, base, method, path, body string, 
 	if err != nil {
 		t.Fatalf("%s %s: cannot read the body of the reply: %v", method, path, err)
 	}
+	noteReply(request, response.StatusCode, response.Header, got)
 	return reply{method + " " + path, response.StatusCode, response.Header, string(got)}
 }
 
@@ -359,6 +362,7 @@ func callHandler(s http.Handler, method, target, body string, headers ...string)
 	}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
+	noteReply(r, w.Code, w.Header(), w.Body.Bytes())
 	return reply{method + " " + target, w.Code, w.Header(), w.Body.String()}
 }
 
@@ -405,10 +409,17 @@ func decode(t testing.TB, r reply, into any) {
 	}
 }
 
-// TestMain fails if a goroutine is still running at the end. TestMain ignores the goroutine in which net/http waits half a
+// TestMain fails if a reply has contradicted openapi.json, or if a goroutine is still running at the end.
+// TestMain ignores the goroutine in which net/http waits half a
 // second before it closes a connection with unread data (rstAvoidanceDelay).
 func TestMain(m *testing.M) {
 	requestTimeout = timeoutMax // a test about timeouts sets its own
 	timeLeftPatience = timeoutMax
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"), goleak.Cleanup(func(code int) {
+		for problem := range undescribed.Range {
+			fmt.Println("FAIL: a reply contradicts openapi.json:", problem)
+			code = 1
+		}
+		os.Exit(code)
+	}))
 }

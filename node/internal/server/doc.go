@@ -1,6 +1,6 @@
 // Package server is the HTTP API of a node. The status code shows whether a write took effect: 200 means yes, 503 and every 4xx
-// mean no, and 500 and 504 mean unknown. The page node/API.md describes every route, parameter, header and error; a test
-// compares the page with this package.
+// mean no, and 500 and 504 mean unknown. The page node/API.md explains the concepts. The file openapi.json describes every
+// route, parameter, header and error; tests compare it with this package.
 //
 // The routes below /__pyraft/ and the replies to writes are compatible with PyRaft, another key-value store.
 //

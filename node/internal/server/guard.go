@@ -54,8 +54,8 @@ func newGuard(c Config, hosts string) *guard {
 	return &guard{node: c.Node, tokens: c.Tokens, open: c.Open, certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
 }
 
-// openPaths need no token, because their replies tell only whether the node is running and ready.
-var openPaths = map[string]bool{"/livez": true, "/healthz": true, "/readyz": true, "/readyz/leader": true, "/robots.txt": true, "/favicon.ico": true}
+// openPaths need no token, because their replies tell only whether the node is running and ready, or are the same at every node.
+var openPaths = map[string]bool{"/livez": true, "/healthz": true, "/readyz": true, "/readyz/leader": true, "/robots.txt": true, "/favicon.ico": true, descriptionPath: true}
 
 func isNodeStream(path string) bool { return path == transport.Path || path == transport.SnapshotPath }
 

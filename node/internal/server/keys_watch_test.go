@@ -46,6 +46,7 @@ func openWatch(t *testing.T, m *member, query string, headers ...string) (next f
 		if err != nil || json.Unmarshal(text, &line) != nil || line.Type != kind {
 			t.Fatalf("the watch sent %q with the error %v, want a line of the type %s", text, err, kind)
 		}
+		noteReply(request, response.StatusCode, response.Header, text)
 		return line
 	}, cancel
 }

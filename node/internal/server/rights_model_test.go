@@ -195,7 +195,7 @@ func (m *rightsModel) rules() map[string]func() *modelRequest {
 			}
 		}
 	}
-	add(modelRequest{open: true}, "GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt")
+	add(modelRequest{open: true}, "GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt", "GET /v1/openapi.json")
 	add(modelRequest{}, "DELETE /v1/watch") // names no key, and reaches only the caller's own streams
 	add(modelRequest{metrics: true}, "GET /metrics")
 	add(modelRequest{operator: true},

@@ -47,7 +47,7 @@ func statusWith(t *testing.T, m *member, token, method, path, body string) int {
 
 // The lists repeat actionsOfRoutes on purpose: a route opens only if both say so.
 func TestEveryRouteAdmitsExactlyItsTokens(t *testing.T) {
-	open := []string{"GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt"}
+	open := []string{"GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt", "GET /v1/openapi.json"}
 	read := append([]string{"GET /{key}", "GET /v1/kv/{key}", "GET /v1/kv", "GET /v1/watch", "DELETE /v1/watch", "POST /v1/txn", "POST /v1/batch", "GET /metrics"}, open...)
 	app := append([]string{"PUT /{key}", "DELETE /{key}", "PUT /v1/kv/{key}", "DELETE /v1/kv/{key}", "POST /v1/renew/{key}", "DELETE /v1/kv"}, read...)
 	m := startOne(t, withAllTokens)

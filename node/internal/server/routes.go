@@ -26,7 +26,7 @@ var actionsOfRoutes = map[string]action{
 	"GET /metrics":   readMetrics,
 }
 
-// handle registers a route. `route` is its name in the metrics and in API.md.
+// handle registers a route. `route` is its name in the metrics and in openapi.json.
 func (s *Server) handle(router *httprouter.Router, method, path, route string, serve func(*exchange, httprouter.Params) *failure) {
 	needs := actionsOfRoutes[method+" "+route]
 	if openPaths[path] {
@@ -165,6 +165,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get("/metrics", s.health.serveMetrics)
 	get("/version", s.health.serveVersion)
 	get("/robots.txt", s.health.robots)
+	get(descriptionPath, s.serveDescription)
 	get(IdentityPath, s.admin.identity)
 	get("/__pyraft/peers", s.admin.peers)
 	get("/v1/status", s.health.status)

@@ -127,7 +127,7 @@ type Server struct {
 	connections *connections
 	system      *httprouter.Router // reserved paths
 	short       *httprouter.Router // keys without a prefix
-	// routeNames lists the routes, such as "GET /livez". A test checks that API.md describes all of them.
+	// routeNames lists the routes, such as "GET /livez". A test checks that openapi.json describes all of them.
 	routeNames []string
 	origin     *http.CrossOriginProtection
 
