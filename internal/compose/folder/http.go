@@ -127,12 +127,13 @@ func (a *API) interpolate(substitute func(what, text string) string) error {
 
 // maskHeader tells package mask the credentials in a header, which follow the scheme in Authorization.
 func maskHeader(name, value string) {
-	if strings.Contains(value, "{") { // a placeholder, as for Idempotency-Key
-		return
-	}
-
-	mask.AddVariable(name, value)
-	if strings.HasSuffix(strings.ToLower(name), "authorization") {
-		mask.Add(value[strings.LastIndex(value, " ")+1:])
+	for _, part := range aroundPlaceholder.Split(value, -1) {
+		mask.AddVariable(name, part)
+		if strings.HasSuffix(strings.ToLower(name), "authorization") {
+			mask.Add(part[strings.LastIndex(part, " ")+1:])
+		}
 	}
 }
+
+// aroundPlaceholder matches {id} or {client} with its separators.
+var aroundPlaceholder = regexp.MustCompile(`[-_.:/]*\{\w+\}[-_.:/]*`)

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+
+	"raftlab/internal/text/mask"
 )
 
 func TestAValueReachesACommandAsText(t *testing.T) {
@@ -46,5 +48,12 @@ func TestAValueReachesACommandAsText(t *testing.T) {
 				t.Errorf("%s in %s runs as %q, and prints %q (%v), want %q", written, field, args, got, err, c.want)
 			}
 		}
+	}
+}
+
+func TestAHeaderWithAPlaceholderKeepsItsSecret(t *testing.T) {
+	maskHeader("X-Auth-Token", "made-up-0042-{client}")
+	if got := mask.Text("made-up-0042-17"); got != "************-17" {
+		t.Errorf("got %s", got)
 	}
 }

@@ -97,3 +97,21 @@ func TestPlainTextHasNoColourCodes(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAParameterIsASecretByTheRuleForVariables(t *testing.T) {
+	for request, isSecret := range map[string]bool{
+		"GET /kv/{key}?apikey=made-up-4711":                  true,
+		"GET /get?key={key}&Auth=made-up-4711&x=1":           true,
+		"POST /set accessKey=made-up-4711&value={value}":     true,
+		`POST /set {"apiKey":"made-up-4711","key":"{key}"}`:  true,
+		"GET /kv/{key}?bucket=made-up-4711":                  false,
+		"GET /kv/{key}?key_prefix=made-up-4711":              false,
+		`POST /set {"key":"made-up-4711","value":"{value}"}`: false,
+	} {
+		var s Set
+		s.AddPasswordsIn(request)
+		if got := s.Text(request); strings.Contains(got, "made-up") == isSecret || strings.Contains(got, "={*") {
+			t.Errorf("got %s", got)
+		}
+	}
+}

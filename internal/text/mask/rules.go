@@ -34,6 +34,9 @@ var (
 		regexp.MustCompile(`\b(?:Bearer|Authorization: Basic) ([\w+/=.~-]{12,})`),
 	}
 
+	// parameter matches a part of a query or a form, or a field of JSON. Its groups are the two names, and the value.
+	parameter = regexp.MustCompile(`(?:[?&\s]([\w.-]+)=|"([\w.-]+)": ?")([^\s"'&#{}]+)`)
+
 	// tokenInURL matches a user without a password, as in https://TOKEN@host. Sentry, NATS and GitHub take a token in this place.
 	tokenInURL = regexp.MustCompile(`(\w+)://([^\s:/?#,@]+)(?::|:x-oauth-basic)?@`)
 	// webhook matches the names and the addresses of URLs whose path is the credential, as with Slack, Discord and Teams.
@@ -48,9 +51,13 @@ var (
 	takesToken = regexp.MustCompile(`^(https?|wss?|nats|tls|rediss?)$`)
 )
 
+func isSecretName(name string) bool {
+	return secretName.MatchString(name) && !aboutSecret.MatchString(name)
+}
+
 // AddVariable adds the value of a variable whose name suggests a secret, and the passwords inside the value of any variable.
 func (s *Set) AddVariable(name, value string) {
-	if secretName.MatchString(name) && !aboutSecret.MatchString(name) {
+	if isSecretName(name) {
 		s.Add(value)
 	}
 	if webhook.MatchString(name) || webhook.MatchString(value) {
@@ -114,6 +121,13 @@ func (s *Set) AddPasswordsIn(text string) {
 	for _, pattern := range passwordsInText {
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
 			s.addPassword(match[1])
+		}
+	}
+
+	for _, match := range parameter.FindAllStringSubmatch(text, -1) {
+		isKeyOfData := match[2] == "key" // as in {"key": "order-17"}
+		if isSecretName(match[1]+match[2]) && !isKeyOfData {
+			s.addPassword(match[3])
 		}
 	}
 
