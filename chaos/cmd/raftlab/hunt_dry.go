@@ -21,7 +21,7 @@ const drawnShown = 3
 func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Plan, space *swarm.Space) error {
 	err := launch.CheckOut(h.out)
 	if err == nil && h.image == "" { // the programs of pods are in their image
-		err = p.CheckPrograms(ctx)
+		err = p.DryRun(ctx)
 	}
 	if err != nil {
 		return err

@@ -113,6 +113,9 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	sayThatClusterIsUntested(stdout, plans[0])
 	if f.DryRun {
 		for _, p := range plans {
+			if err := cmp.Or(launch.CheckOut(p.Out), p.DryRun(context.Background())); err != nil {
+				return err
+			}
 			if err := printCopy(context.Background(), stdout, "# ", p); err != nil {
 				return err
 			}

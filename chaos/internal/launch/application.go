@@ -143,7 +143,7 @@ func (p *Plan) checkApplication() error {
 		{"--backend " + p.Backend, p.Backend != composeBackend{}.name() && !p.Virtual()},
 		{"--project", p.Project != ""}, {"--client", p.Client != ""}, {"--nodes", p.Services != ""},
 		{"--port", p.Port != 0 || p.Ports != ""}, {"--workload", p.ExactWorkload}, {"--level", p.Level != ""},
-		{"--model", p.Model != ""}, {"--operation-timeout", p.OperationTimeout != 0},
+		{"--model", p.Model != ""}, {"--operation-timeout", p.OperationTimeout != 0}, {"--autopilot", p.Autopilot},
 	} {
 		if setting.set {
 			return usage(why, setting.name, p.System, ownname.Command())

@@ -144,7 +144,7 @@ func (p *Plan) prepareFolder() error {
 	if !p.unprepared {
 		return nil
 	}
-	if err := p.adapter.folder.Build(); err != nil {
+	if err := p.section.Build(); err != nil {
 		return fmt.Errorf("--system %s: %w", p.System, err)
 	}
 

@@ -211,8 +211,10 @@ func (p *Plan) composeOptions() compose.Options {
 		c.Nodes = strings.Split(p.Services, ",")
 	}
 
-	if f := p.adapter.folder; f != nil {
-		c.Env = f.Env()
+	if p.section != nil {
+		c.Env = p.section.Env()
+	}
+	if p.adapter.folder != nil {
 		c.Built = prepared()
 		c.Build = !c.Built
 	}

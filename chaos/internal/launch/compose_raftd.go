@@ -21,9 +21,10 @@ import (
 
 // This file tests compose projects whose nodes are raftd, such as the docker-compose.yml of a clone.
 
-// isRaftdCluster reports whether a folder has only raftd nodes, and describes no test of its own. The adapter of raftd then tests it.
+// isRaftdCluster reports whether a folder has raftd nodes, and declares neither a client nor an application. The adapter of raftd then
+// tests them, whatever else the project has.
 func isRaftdCluster(f *folder.Folder, profiles string) bool {
-	if f.DescribesTest() {
+	if !f.Application() || f.DeclaresApplication() {
 		return false
 	}
 	project, err := readFolder(f, profiles)
@@ -32,12 +33,41 @@ func isRaftdCluster(f *folder.Folder, profiles string) bool {
 	}
 
 	fromClone, _ := nodesFromClone(project)
-	for name, service := range project.Services {
-		if !slices.Contains(fromClone, name) && !hasRaftdImage(service) {
-			return false
+	return len(fromClone) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), hasRaftdImage)
+}
+
+// sectionOfRaftd returns the x-raftlab in the compose files of a raftd cluster, or nil. Its fields that are flags have become flags.
+func sectionOfRaftd(files string) *folder.Folder {
+	system, err := systemOfFiles(files)
+	if err != nil { // the backend reports it
+		return nil
+	}
+	f, err := openVariant(system, "")
+	if err != nil || !f.Application() {
+		return nil
+	}
+	return f
+}
+
+// checkRaftdSection refuses what a folder asks for, but the adapter of raftd cannot do.
+func checkRaftdSection(f *folder.Folder, flags Flags) error {
+	const why = "%s can't be used, because the project's raftd nodes are tested as a cluster; %s"
+	const toDeclare = "to test an application instead, add load, always or eventually to x-raftlab"
+	plain := sectionOfRaftd(flags.Compose)
+
+	switch {
+	case flags.Virtual() || flags.Go != "":
+		return usage(why, "virtual time", "to test raftd in virtual time, name no project; "+toDeclare)
+	case len(f.Setup) > 0:
+		return usage(why, "the field setup", toDeclare)
+	case len(f.Commands) > 0:
+		return usage(why, "the field commands", "the lab has its own commands for raftd")
+	case plain == nil || f.Prepare != plain.Prepare || !slices.Equal(f.Env(), plain.Env()):
+		if f.Prepare != "" || len(f.Env()) > 0 {
+			return usage(why, "a variant with prepare or environment", "move these fields out of the variant")
 		}
 	}
-	return len(project.Services) > 0
+	return nil
 }
 
 func hasRaftdImage(s types.ServiceConfig) bool {

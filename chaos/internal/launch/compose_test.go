@@ -121,7 +121,8 @@ func TestTheComposeFileOfTheCloneIsAClusterOfRaftdWithChurn(t *testing.T) {
 	}
 }
 
-func TestTheLinesThatSetUpTheCopyLeaveRaftdACluster(t *testing.T) {
+// raftdProject returns the directory of a project with a raftd node, a proxy, and a line in x-raftlab.
+func raftdProject(t *testing.T, line string) string {
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
 	t.Setenv("PATH", t.TempDir())
 	clone, err := filepath.Abs("../../..")
@@ -129,16 +130,57 @@ func TestTheLinesThatSetUpTheCopyLeaveRaftdACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for line, isApplication := range map[string]bool{"host-access: n1": false, "copy-max: 1GiB": false, "load: {n1: /raftd health}": true} {
-		dir := t.TempDir()
-		text := fmt.Sprintf("services: {n1: {build: %q, command: [--open], ports: ['8000']}}\nx-raftlab: {%s}", clone, line)
-		if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	dir := t.TempDir()
+	text := fmt.Sprintf("services: {n1: {build: %q, command: [--open], ports: ['8000']}, proxy: {image: nginx}}\nx-raftlab: {%s}", clone, line)
+	if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
 
-		if p := planned(t, "default --system "+dir); p.Application() != isApplication {
+func TestOnlyALoadOrAnInvariantMakesRaftdAnApplication(t *testing.T) {
+	for line, isApplication := range map[string]bool{
+		"host-access: n1": false, "copy-max: 1GiB": false, "known: known.yml": false, "about: ours": false, "for: 5m": false,
+		"workload: queue": false, "nodes: n1": false, "environment: {A: b}": false, "prepare: make": false,
+		"load: {n1: /raftd health}": true, "always: {healthy: {n1: /raftd health}}": true,
+	} {
+		if p := planned(t, "default --system "+raftdProject(t, line)); p.Application() != isApplication {
 			t.Errorf("with %s, got the plan\n%s", line, printed(p))
 		}
+	}
+}
+
+func TestTheFieldsOfARaftdClusterTakeEffect(t *testing.T) {
+	dir := raftdProject(t, "known: known.yml, workload: queue, environment: {A: b}, prepare: make")
+
+	p := planned(t, "default --system "+dir)
+	hasEnvironment := slices.Contains(p.composeOptions().Env, "A=b")
+	if p.knownFile() != filepath.Join(dir, "known.yml") || p.Workload != "queue" || !hasEnvironment || !p.unprepared {
+		t.Errorf("the known file is %q, the variables are %q, and the plan is\n%s", p.knownFile(), p.composeOptions().Env, printed(p))
+	}
+}
+
+func TestAFieldThatARaftdClusterCannotUseIsRefused(t *testing.T) {
+	for _, line := range []string{"backend: virtual", "setup: {n1: /raftd health}", "probe: proxy=/health"} {
+		_, err := parsed(t, "default --system "+raftdProject(t, line)).Plan()
+		if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "tested as a cluster") {
+			t.Errorf("with %s, got the error %v", line, err)
+		}
+	}
+}
+
+func TestADryRunRefusesTheCopyOfAClusterThatARunWouldRefuse(t *testing.T) {
+	dir := raftdProject(t, "copy-max: 1KiB")
+	override := "services: {n1: {volumes: ['./data:/data']}}"
+	err := errors.Join(os.WriteFile(filepath.Join(dir, "compose.override.yaml"), []byte(override), 0o600), os.Mkdir(filepath.Join(dir, "data"), 0o700),
+		os.WriteFile(filepath.Join(dir, "data", "large"), make([]byte, 1<<20), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = planned(t, "default --system "+dir).DryRun(t.Context())
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "copy-max") {
+		t.Errorf("got the error %v", err)
 	}
 }
 

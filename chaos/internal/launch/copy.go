@@ -63,42 +63,29 @@ func (p *Plan) Copy(ctx context.Context) (CopyPlan, error) {
 }
 
 // planContainers sets p.copied for an application in containers, with the code that starts its copy.
-func (p *Plan) planContainers(ctx context.Context) error {
-	if p.copied != nil || p.Virtual() {
+func (p *Plan) planContainers(ctx context.Context) (err error) {
+	if p.copied != nil || !p.Application() || p.Virtual() {
 		return nil
 	}
-	if !p.Application() {
-		return p.checkHostAccess()
-	}
-	if p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
+	p.copied, err = p.planCopy(ctx)
+	return err
+}
+
+// planCopy returns nil if only the command `prepare` can make the project readable. Build then checks again.
+func (p *Plan) planCopy(ctx context.Context) (*projectcopy.Plan, error) {
+	if p.unprepared {
 		if _, unreadable := readProject(p.composeOptions()); unreadable != nil {
-			return nil
+			return nil, nil
 		}
 	}
 
 	plan, err := compose.PlanCopy(ctx, p.composeOptions(), p.Out)
 	if errors.Is(err, control.ErrOption) {
-		return usage("%w", err)
+		return nil, usage("%w", err)
 	} else if err != nil {
-		return err
+		return nil, err
 	}
-	p.copied = &plan
-	return nil
-}
-
-// checkHostAccess lets a dry run of a cluster refuse what its private copy would refuse. The run reports an unreadable project.
-func (p *Plan) checkHostAccess() error {
-	if p.Compose == "" || p.Project != "" {
-		return nil
-	}
-	project, unreadable := readProject(p.composeOptions())
-	if unreadable != nil {
-		return nil
-	}
-	if _, err := projectcopy.ReadHostAccess(project); err != nil {
-		return usage("%w", err)
-	}
-	return nil
+	return &plan, nil
 }
 
 // planMachines sets p.copied for the machines in virtual time, and tells their mounts which directories they need not copy.

@@ -89,7 +89,7 @@ func (p *Plan) Print(stdout io.Writer) {
 	}
 
 	fmt.Fprintf(stdout, "# %s\n", p.Command())
-	if f := p.adapter.folder; p.unprepared {
+	if f := p.section; p.unprepared {
 		fmt.Fprintf(stdout, "# a run first executes %q in %s\n", f.Prepare, f.Dir)
 	}
 	if longer := run.Extension(pace); longer > 0 {

@@ -91,7 +91,7 @@ func (p *Plan) ignoredFields() (limits []string) {
 		limits = append(limits, "the section x-raftlab of "+file+" had no effect, because the command describes the system")
 	}
 	for _, field := range []string{"node-args", "node-env"} {
-		if f := p.adapter.folder; f != nil && f.Flags[field] != "" && !p.Virtual() {
+		if f := p.section; f != nil && f.Flags[field] != "" && !p.Virtual() {
 			limits = append(limits, "the nodes did not get the field "+field+" of x-raftlab, which is only for --backend virtual")
 		}
 	}
@@ -117,10 +117,10 @@ func (p *Plan) unreadSections() (files []string) {
 
 // SetHuntFields gives those flags of a hunt that the user has not set the values in x-raftlab.
 func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
-	if p.adapter.folder == nil {
+	if p.section == nil {
 		return nil
 	}
-	values := p.adapter.folder.Values()
+	values := p.section.Values()
 	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
 	if values[knownField] != "" {
 		values[knownField] = p.knownFile()
@@ -131,11 +131,11 @@ func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
 
 // knownFile returns the path that the field `known` of the folder names, or an empty string.
 func (p *Plan) knownFile() string {
-	file := p.adapter.folder.Values()[knownField]
+	file := p.section.Values()[knownField]
 	if file == "" || filepath.IsAbs(file) {
 		return file
 	}
-	return filepath.Join(p.adapter.folder.Dir, file)
+	return filepath.Join(p.section.Dir, file)
 }
 
 // NameHuntField adds the place of the field to an error about a flag that SetHuntFields has set.

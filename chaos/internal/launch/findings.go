@@ -15,7 +15,7 @@ import (
 
 // KnownFindings returns those of the file in the field `known`.
 func (p *Plan) KnownFindings() ([]known.Finding, error) {
-	if p.adapter.folder == nil || p.knownFile() == "" {
+	if p.section == nil || p.knownFile() == "" {
 		return nil, nil
 	}
 

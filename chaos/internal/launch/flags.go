@@ -136,7 +136,7 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or fault types; "+
 			promise.PosixDisks+" also turns a hunt's warning about a missing directory fsync into a FAIL")
 	s.StringVar(&f.Exits, "exits", "",
-		"regexp `pattern` for the last log line of a node that exits on purpose; the lab restarts it without a warning")
+		"regexp `pattern` for the last log line of a node or service that exits on purpose; the lab restarts such a node")
 	s.StringVar(&f.Harmless, "harmless", "",
 		"regexp `pattern` for harmless log lines that look like a panic or a failed assertion")
 	s.BoolVar(&f.Autopilot, "autopilot", false,
@@ -186,17 +186,21 @@ func (f Flags) Plan() (_ *Plan, err error) {
 		return nil, err
 	}
 	f.System = a.name
+	isRaftd := a.folder != nil && f.Client == "" && isRaftdCluster(a.folder, f.Profile)
 	if a.folder != nil {
 		typed := f.Set
 		values := a.folder.Values() // `over` removes the fields that do not count
 		isField := func(flag string) bool { return values[flag] != "" && !typed.Changed(flag) }
 		defer func() { err = a.nameField(err, isField) }()
 
-		isPlain := !f.Virtual() && !f.given("go") && f.Client == ""
-		if isPlain && isRaftdCluster(a.folder, f.Profile) {
+		if isRaftd {
 			f.System = raftd.name
 		}
-		if f, err = f.over(values); err != nil {
+		f, err = f.over(values)
+		if err == nil && isRaftd {
+			err = checkRaftdSection(a.folder, f)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -220,7 +224,12 @@ func (f Flags) Plan() (_ *Plan, err error) {
 			return nil, err
 		}
 	}
-	return Resolve(f.Request)
+
+	p, err := Resolve(f.Request)
+	if err == nil && isRaftd {
+		p.section = a.folder // with its variant
+	}
+	return p, err
 }
 
 // defaultFaults returns the faults that the scenario default has on this system, as a value of --faults.

@@ -139,7 +139,7 @@ func TestAFolderWithTheNameRaftdWinsOverTheOtherNameOfTheDefaultSystem(t *testin
 
 func TestAMistakeInAFolderIsNamed(t *testing.T) {
 	for description, want := range map[string]string{
-		"  nodes: db1":                                            "does not name a client",
+		"  nodes: db1":                                            "has no client in x-raftlab",
 		"  client: client\n  ports: 5432":                         `unknown field "ports"; did you mean port?`,
 		"  client: client\n  enviroment: {A: b}":                  `docker-compose.yml, line 4: x-raftlab has the unknown field "enviroment"; did you mean environment?`,
 		"  client: client\n  until: list":                         "pass --until on the command line",

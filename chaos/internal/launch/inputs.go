@@ -14,9 +14,27 @@ import (
 	"raftlab/internal/virtual/overlay"
 )
 
-// CheckPrograms returns an error if a program, package or image that the request names does not exist. It builds nothing. A run finds the
-// same mistakes in Build.
-func (p *Plan) CheckPrograms(ctx context.Context) error {
+// DryRun returns the error with which Build or the start of the copy would refuse a plan that Resolve has accepted. It builds nothing.
+func (p *Plan) DryRun(ctx context.Context) error {
+	if err := p.checkSettings(); err != nil {
+		return err
+	}
+	if !p.AsJob() { // the programs of a pod are in its image
+		if err := p.checkPrograms(ctx); err != nil {
+			return err
+		}
+	}
+
+	_, isComposed := p.backend.(composeBackend)
+	if !isComposed || p.Project != "" || p.Application() { // Resolve has planned the copy of an application
+		return nil
+	}
+	_, err := p.planCopy(ctx)
+	return err
+}
+
+// checkPrograms returns an error if a program, package or image that the request names does not exist.
+func (p *Plan) checkPrograms(ctx context.Context) error {
 	for _, named := range []struct {
 		flag, value string
 		check       func(ctx context.Context, flag, value string) error

@@ -29,6 +29,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/compose/folder"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -53,6 +54,7 @@ type Plan struct {
 	noDocker error        // why the backend `auto` stands for local processes
 	able     control.Able // says which faults are possible, and remembers the answers
 	adapter  adapter
+	section  *folder.Folder // that of the adapter, or that of a project with raftd nodes; may be nil
 	workload workload.Workload
 	token    string // content of --token-file
 	planted  *mutants.Mutant
@@ -193,8 +195,13 @@ func (p *Plan) findSystem() (err error) {
 		return err
 	}
 
+	p.section = p.adapter.folder
+	if p.adapter.name == raftd.name && p.Compose != "" {
+		p.section = sectionOfRaftd(p.Compose)
+	}
+	p.unprepared = p.section != nil && p.section.Prepare != "" && !prepared()
+
 	if f := p.adapter.folder; f != nil {
-		p.unprepared = f.Prepare != "" && !prepared()
 		if _, missing := program.Command(p.Client); missing != nil && p.Client != "" && p.Client == f.Flags["client"] {
 			p.Client = f.Values()["client"] // the request is from before `prepare` has built the file
 		}

@@ -23,7 +23,13 @@ type Placed struct {
 // Application reports whether the folder describes services of different kinds, and no cluster with a client.
 func (d Description) Application() bool { return d.Flags["client"] == "" && d.HTTP == nil }
 
-// clusterFields are the flags that only a project with a client can use.
+// DeclaresApplication reports whether the user has written a load or an invariant.
+func (d Description) DeclaresApplication() bool { return len(d.placed()) > len(d.Setup) }
+
+// raftdFields are the clusterFields that need no client if the nodes are raftd. The plan of an application refuses them.
+var raftdFields = []string{"nodes", "port", "workload", "level", "model"}
+
+// clusterFields are the flags that only a cluster can use.
 var clusterFields = []string{"nodes", "port", "functions", "client-commands", "workload", "level", "model", "go", "go-client"}
 
 // programFields are the flags that concern a client program.
@@ -44,7 +50,8 @@ func (d Description) mixedKinds() string {
 		}
 	}
 	for _, name := range clusterFields {
-		if d.Application() && d.Flags[name] != "" {
+		mayBeForRaftd := !d.DeclaresApplication() && slices.Contains(raftdFields, name)
+		if d.Application() && d.Flags[name] != "" && !mayBeForRaftd {
 			return "does not name a client in x-raftlab, which " + name + " requires; add client or http; see `" + ownname.Command() + " help client`"
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -53,13 +52,6 @@ type Description struct {
 	Variants map[string]Description
 	// Flags contains default values for flags of `raftlab run`, by name.
 	Flags map[string]string `yaml:",inline"`
-}
-
-// DescribesTest reports whether x-raftlab has more than host-access and copy-max, which only set up the copy of the project.
-func (d Description) DescribesTest() bool {
-	hasOtherFlags := slices.ContainsFunc(slices.Collect(maps.Keys(d.Flags)), func(name string) bool { return name != "copy-max" })
-	d.Flags = nil
-	return hasOtherFlags || !reflect.ValueOf(d).IsZero()
 }
 
 // ErrNoSection is the error of Open for a project without x-raftlab. Open then also returns the folder, which describes an application.
