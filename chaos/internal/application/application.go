@@ -39,6 +39,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -61,6 +62,8 @@ type System struct {
 	Setup []Command // run once, before the load
 	// Outside has the services that stand for those of other companies. The lab neither stops nor judges them.
 	Outside []string
+	// Harmless matches the lines that only look like runtime errors. The run sets it, and it may be nil.
+	Harmless *regexp.Regexp
 
 	Probes []Probe
 	// StartWithin is the longest wait for a published port, a health check or a job. Zero selects the default.

@@ -126,7 +126,7 @@ type Symptom string
 
 const (
 	Down      Symptom = "down"
-	Crashes   Symptom = "crashes" // it has died of a signal such as SIGSEGV or of a runtime error, whether or not it runs again
+	Crashes   Symptom = "crashes" // it has died of a signal such as SIGSEGV, or logged a runtime error, whether or not it runs again
 	Paused    Symptom = "paused"
 	Restarts  Symptom = "restarts"
 	Unhealthy Symptom = "unhealthy"
@@ -173,6 +173,11 @@ func (t Trouble) String() string {
 		return fmt.Sprintf("the load of %s %s", t.Service, t.Detail)
 	}
 	return t.Container + " " + t.Detail
+}
+
+// HasExited reports whether the trouble is about the end of a process.
+func (t Trouble) HasExited() bool {
+	return t.Symptom == Down || t.Symptom == Restarts || t.Symptom == Crashes
 }
 
 // Check returns the name of the check that the trouble fails.
@@ -287,6 +292,16 @@ func (r *Record) Title(check string) string {
 // Finished reports whether the lab has looked at the services at the end of the run.
 func (r *Record) Finished() bool {
 	return slices.ContainsFunc(r.Recoveries, func(r Recovery) bool { return r.Fault == 0 })
+}
+
+// LastRecovered returns the end of the last wait that has had no trouble, or zero.
+func (r *Record) LastRecovered() (at time.Duration) {
+	for _, recovery := range r.Recoveries {
+		if len(recovery.Troubles) == 0 {
+			at = max(at, recovery.From+recovery.Took)
+		}
+	}
+	return at
 }
 
 // Brief returns the beginning of the output in one line.

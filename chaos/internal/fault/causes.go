@@ -11,7 +11,7 @@ import (
 
 // This file tells the record of exits what a fault does to its nodes. Package exits decides what that excuses.
 
-// exits is nil for an application, and for a fault that is injected by hand.
+// exits is nil for a fault that is injected by hand.
 func (i *Injection) exits() *exits.Log { return i.Commands.Exits() }
 
 // noteCause begins a cause that lasts until the end of the heal, unless `end` is called earlier.

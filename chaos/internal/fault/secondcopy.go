@@ -103,6 +103,7 @@ func (s *secondCopy) Signal(ctx context.Context, container string) (time.Duratio
 	ctx, cancel := context.WithTimeout(ctx, restartMax)
 	defer cancel()
 
+	s.injection.noteCause(signalCause(container, s.rule.Signal))
 	return s.rule.Grace, s.injection.Cluster.(control.Killer).Kill(ctx, container, s.rule.Signal)
 }
 

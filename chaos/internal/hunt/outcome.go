@@ -93,7 +93,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 		o.Result, o.Err = s.launch(ctx, &o)
 		o.Elapsed = time.Since(began)
 
-		o.Result = o.DespiteOverload()
+		o.Result = o.DespiteOverload().WithoutQuestions()
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
 		o.Overloaded = o.Verdict != verdict.Pass && !exact && (!o.Overload.IsZero() || s.Overloaded())
 		o.Busy = waited && o.Overloaded

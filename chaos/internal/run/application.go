@@ -29,11 +29,13 @@ type services struct {
 	*run
 	system   application.System
 	listener *tap.Listener
-	watch    *watch.Watch // nil before the start
+	watch    *watch.Watch            // nil before the start
+	ended    containers.ExitRecorder // nil if the backend records no exits
 }
 
 // newServices makes the run show its backend and its faults a system that listens to the messages of the project, and strikes at them.
 func newServices(p *run, system application.System) *services {
+	system.Harmless, _ = p.harmlessLines() // checkOptions has reported the error
 	system.Regression.Check = p.Schedule.Check
 	if p.Schedule.Check != "" { // its baseline must have all that the hunt has seen
 		system.IdleMin = max(system.IdleMin, application.Long)
@@ -96,7 +98,7 @@ func (p *services) start(ctx context.Context, _ *startingSystem) error {
 	p.system.StartWithin = cmp.Or(p.system.StartWithin, max(watch.StartWithin, 4*p.Pace.Recovery, p.Bounds.Converge))
 	p.watch = watch.New(host.Inside(), p.listener, &p.system, bound)
 	if source, ok := p.Cluster.(containers.ExitRecorder); ok {
-		p.watch.FollowExits(source)
+		p.ended = p.watch.FollowExits(source)
 	}
 
 	started := p.waiting("the services to start", p.watch.Waits)
@@ -130,6 +132,10 @@ func (p *services) dropJobs() {
 }
 
 func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (err error) {
+	if p.ended != nil {
+		defer p.recordExits(ctx, p.ended)()
+	}
+
 	config.Calm = p.Schedule.Load.Calm
 	if p.load, err = p.watch.StartLoad(ctx, p.Cluster, config); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 }
 
 func (p equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (err error) {
-	defer p.recordExits(ctx)()
+	defer p.recordExits(ctx, nil)()
 
 	config.Recorder = trackingRecorder{config.Recorder, p.run}
 	config.Timeout = p.OperationTimeout
@@ -231,17 +231,6 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 		return err != nil || served
 	})
 	return err
-}
-
-// prover is an adapter that the user has described, and that can try whether the description fits the store.
-type prover interface {
-	Prove(ctx context.Context, c harness.Cluster, patience time.Duration) bool
-}
-
-// proveAdapter reports whether the adapter fits. No fault may come before, because the lab could not tell its effect from a wrong description.
-func (p *run) proveAdapter(ctx context.Context, patience time.Duration) bool {
-	adapter, isDescribed := harness.Capability[prover](p.System)
-	return !isDescribed || adapter.Prove(ctx, p.Cluster, patience)
 }
 
 // versions maps the name of each node to its version, for the report. If a version cannot be read, the value is the error.

@@ -194,7 +194,8 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	first, end := context.WithCancelCause(limited)
 	defer end(nil)
 
-	final := &finalOperations{Generator: p.clients.Generator, load: p.load, nodes: f.Nodes, bound: f.Bound, end: end}
+	generator := &withTrialKeys{Generator: p.clients.Generator, keys: p.trial.keys, read: map[string]int{}}
+	final := &finalOperations{Generator: generator, load: p.load, nodes: f.Nodes, bound: f.Bound, end: end}
 	final.executed = map[string]linearizability.Kind{}
 	final.refusals = map[string][]string{}
 	recorder := refusalRecorder{Recorder: trackingRecorder{p.recorder, p}, final: final, timeout: p.OperationTimeout}

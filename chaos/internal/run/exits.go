@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
@@ -21,10 +22,6 @@ import (
 
 // declaredExits reads Test.Exits, and what the adapter expects.
 func (t Test) declaredExits() (d exits.Declarations, err error) {
-	if t.Exits != "" && isApplication(t.System) {
-		return d, fmt.Errorf("%w: exits applies only to a cluster, not to an application", control.ErrOption)
-	}
-
 	d.Deliberate, err = exits.Compile(t.Exits)
 	if err != nil {
 		return d, fmt.Errorf("%w: Exits: %w", control.ErrOption, err)
@@ -43,11 +40,12 @@ func (t Test) isDeclaredExit(failed error) bool {
 	return declared.Deliberate != nil && declared.Deliberate.MatchString(failed.Error())
 }
 
-// recordExits precedes the warm-up, in which a node may still fail to join. The returned function follows it.
-func (p *run) recordExits(ctx context.Context) (joined func()) {
+// recordExits precedes the warm-up, in which a node may still fail to join. The returned function follows it. For a cluster, `services` is nil.
+func (p *run) recordExits(ctx context.Context, services containers.ExitRecorder) (joined func()) {
 	declared, _ := p.declaredExits() // checkOptions has reported the error
 	p.exits = exits.NewLog(ctx, exits.Config{
 		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Early: p.earlyExits, Declarations: declared, LastWords: diagnosis.LastWords,
+		Services: services,
 	})
 	p.commands.SetExits(p.exits)
 	return p.exits.Begin(exits.Cause{Kind: exits.Joining})
@@ -58,6 +56,10 @@ const exitsEvery = 200*time.Millisecond + 719
 
 // watchExits calls reviveExcused until it is stopped.
 func (p *run) watchExits(ctx context.Context) (stop func()) {
+	if isApplication(p.System) { // only their restart policies start its services again
+		return func() {}
+	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {

@@ -36,7 +36,13 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		// A client program that was still starting when the user interrupted the run may work.
 		err := clients.Err()
 		mayWork := (r.Interrupted || ctx.Err() != nil) && errors.Is(err, harness.ErrStarting)
-		if err != nil && !mayWork {
+		question, isQuestion := errors.AsType[control.Question](err)
+		if isQuestion {
+			r.Question = &question
+		}
+
+		isForJudge := isQuestion && failed == nil
+		if err != nil && !mayWork && !isForJudge {
 			failed = err
 			r.Interrupted = false
 			r.Obstacle = verdict.ClientProgram

@@ -13,10 +13,6 @@ import (
 
 // harmlessLines reads Test.Harmless.
 func (t Test) harmlessLines() (*regexp.Regexp, error) {
-	if t.Harmless != "" && isApplication(t.System) {
-		return nil, fmt.Errorf("%w: harmless applies only to a cluster's logs, not to an application", control.ErrOption)
-	}
-
 	pattern, err := panics.Harmless(t.Harmless)
 	if err != nil {
 		return nil, fmt.Errorf("%w: Harmless: %w", control.ErrOption, err)

@@ -50,12 +50,13 @@ type run struct {
 	traffic     traffic.Recorder
 	journal     *fault.Journal
 	commands    *operator.Log
-	exits       *exits.Log        // nil for an application
+	exits       *exits.Log        // nil before the warm-up
 	earlyExits  []containers.Exit // of the nodes that the lab has started again while the cluster formed
 	reviving    chan struct{}     // the lock of reviveExcused; a wait for a mutex would stop virtual time
 	load        *loadgen.Load
 	calmLoad    atomic.Pointer[loadgen.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
 	clients     loadgen.Clients
+	trial       trial
 	monitor     *monitoring.Monitor                // nil if the system does not report its state
 	noMonitor   error                              // why the system cannot be monitored; nil if it can
 	led         atomic.Pointer[monitoring.Monitor] // the value of `monitor`, for the goroutines of the clients

@@ -153,7 +153,7 @@ type provenLate struct {
 	at time.Time
 }
 
-func (s provenLate) Prove(context.Context, harness.Cluster, time.Duration) bool {
+func (s provenLate) Prove(context.Context, harness.Cluster, time.Duration, control.Recording) bool {
 	return !time.Now().Before(s.at)
 }
 

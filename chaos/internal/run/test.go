@@ -82,7 +82,7 @@ func (t Test) Run(ctx context.Context) (verdict.Result, error) {
 		result, failed = recorded.Judge(ctx)
 		err = errors.Join(err, failed)
 	}
-	if refused(err) {
+	if refused(err) && result.Verdict != verdict.Fail {
 		result.ExitCode = verdict.ExitUsage
 	}
 	return result, err

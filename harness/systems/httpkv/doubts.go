@@ -4,39 +4,41 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
-	"maps"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
-// doubts collects the replies that the description does not cover, and whose meaning could change the verdict. Some come only under
-// faults, where no trial sees them. The run then ends with the line to add, and without a verdict.
+// doubts collects the replies that the description doesn't cover, and whose meaning could change the verdict. Some come only under faults,
+// where no trial sees them. The history has no result for their operations, so a violation in it holds whatever they mean.
 type doubts struct {
-	mu    sync.Mutex
-	first error
+	mu         sync.Mutex
+	first      error // the description is wrong
+	trialLoss  error // see trial.loss; only for a trial that is in no history
+	undeclared []undeclaredReply
 
-	marksReads   bool                // an item of Confirmed has matched a read of a written value
-	goodReads    map[string][]string // by the shape of undeclared reads of written values: their numbers, with "" for those that vary
-	strangeReads map[string]reply    // the other undeclared reads, by their shape and their numbers
-
-	strangeWrite *exchange // the first write with an undeclared 2xx; the checker could not find its loss
-	maybeMissing *reply    // an undeclared error of a get that may mean that the key is gone
-
-	// The trial is in no history, so its read of a value that nobody wrote must not pass, unless the checker gets such a read too.
-	trialRead     *exchange
-	readUnwritten bool
-
-	// tasks has an item for each undeclared 2xx, by the request of the task. It is nil once a 2xx to that request was declared.
-	tasks map[string][]string
+	marksReads    bool     // an item of Confirmed has matched a read of a written value
+	confirmsEmpty bool     // a write was confirmed by an empty body
+	settledTasks  []string // the requests that have had a declared 2xx
 }
 
-// keptMax bounds each set of replies.
-const keptMax = 1000
+// undeclaredReply is the first reply of its kind.
+type undeclaredReply struct {
+	reply
+	operation string
+	pattern   string // an item that matches little else, without the operation
+	task      string // the request, if the operation is a task
+}
+
+// keptMax bounds the kinds of undeclared replies to one operation.
+const keptMax = 10
 
 var valueSeed = maphash.MakeSeed()
 
@@ -47,22 +49,10 @@ func (s *System) hasWritten(value string) bool {
 	return isWritten
 }
 
-func keep[K comparable, V any](set *map[K]V, key K, value V) {
-	if *set == nil {
-		*set = map[K]V{}
-	}
-	_, isKept := (*set)[key]
-	if isKept || len(*set) < keptMax {
-		(*set)[key] = value
-	}
-}
-
 func (d *doubts) raise(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.first == nil {
-		d.first = err
-	}
+	d.first = cmp.Or(d.first, err)
 }
 
 func (d *doubts) raised() error {
@@ -71,17 +61,34 @@ func (d *doubts) raised() error {
 	return d.first
 }
 
-// noteUndeclared notes a reply that matches no item, and that is not a read.
-func (in *interpreter) noteUndeclared(op linearizability.Operation, got reply) {
+func (d *doubts) noteLoss(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.trialLoss = cmp.Or(d.trialLoss, err)
+}
+
+// keep needs d.mu.
+func (d *doubts) keep(u undeclaredReply) {
+	kept := sets.Filter(d.undeclared, func(other undeclaredReply) bool { return other.operation == u.operation && other.task == u.task })
+	isKnown := slices.ContainsFunc(kept, func(other undeclaredReply) bool { return other.pattern == u.pattern })
+	if !isKnown && len(kept) < keptMax {
+		d.undeclared = append(d.undeclared, u)
+	}
+}
+
+// noteOutcome notes a reply that is not a read.
+func (in *interpreter) noteOutcome(kind linearizability.Kind, it item, got reply) {
 	d := &in.doubts
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	switch isRead := op.Kind == linearizability.Get; {
-	case isRead && in.mayMeanMissing(got.status):
-		d.maybeMissing = &got
-	case !isRead && got.status < 300:
-		d.strangeWrite = cmp.Or(d.strangeWrite, &exchange{op: op, reply: &got})
+	d.confirmsEmpty = d.confirmsEmpty || it.written == emptySuccess.written
+	mayHideLoss := got.status < 300
+	if kind == linearizability.Get {
+		mayHideLoss = in.mayMeanMissing(got.status)
+	}
+	if it.meaning == undeclared && mayHideLoss {
+		d.keep(undeclaredReply{reply: got, operation: string(kind), pattern: got.loosePattern(nil)})
 	}
 }
 
@@ -94,38 +101,23 @@ func (in *interpreter) mayMeanMissing(status int) bool {
 	return status == http.StatusNotFound || status == http.StatusGone
 }
 
-// noteRead notes a 2xx to a get. `it` is an item of Confirmed, or the zero item.
-func (in *interpreter) noteRead(it item, got reply, raw, value string) {
+// isRead reports whether a 2xx to a get is a read, and otherwise notes it. It is one if Confirmed says so. If Confirmed doesn't cover reads,
+// it is one if it has a value that a client has written. Anything else may be a corrupt value, or a refusal.
+func (in *interpreter) isRead(it item, got reply, value string) bool {
 	isWritten := in.store.hasWritten(value)
 	d := &in.doubts
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.readUnwritten = d.readUnwritten || !isWritten
 	if it.meaning == confirmed {
 		d.marksReads = d.marksReads || isWritten
-		return
+		return true
 	}
-
-	shape, numbers := got.split(raw)
-	if !isWritten || d.marksReads {
-		keep(&d.strangeReads, fmt.Sprint(shape, numbers), got)
-		return
+	if isWritten && !d.marksReads {
+		return true
 	}
-	for i, earlier := range d.goodReads[shape] {
-		if numbers[i] != earlier {
-			numbers[i] = ""
-		}
-	}
-	keep(&d.goodReads, shape, numbers)
-}
-
-// isLikeGoodRead reports whether a reply differs from the reads of written values only where these differ from each other.
-func (in *interpreter) isLikeGoodRead(got reply) bool {
-	raw, _ := in.valueIn(got)
-	shape, numbers := got.split(raw)
-	good, exists := in.doubts.goodReads[shape]
-	return exists && slices.EqualFunc(good, numbers, func(constant, number string) bool { return constant == "" || constant == number })
+	d.keep(undeclaredReply{reply: got, operation: "get", pattern: got.loosePattern(nil)})
+	return false
 }
 
 // noteTask notes the reply to a task. If the lab misses the confirmations of tasks, it cannot check the members against them.
@@ -134,71 +126,100 @@ func (in *interpreter) noteTask(t harness.Task, request string, it item, got rep
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	items, isKnown := d.tasks[request]
-	isSettled := isKnown && items == nil
 	switch {
-	case got.status >= 300 || it.meaning == notExecuted || isSettled:
-	case it.meaning != undeclared:
-		keep(&d.tasks, request, nil)
-	case !noLeader.Match(got.body):
-		keep(&d.tasks, request, sets.Union(items, []string{string(t) + " " + got.taskPattern(nodes)}))
+	case got.status >= 300 || it.meaning == notExecuted:
+	case it.meaning == undeclared:
+		d.keep(undeclaredReply{reply: got, operation: string(t), pattern: got.taskPattern(nodes), task: request})
+	default:
+		d.settledTasks = sets.Union(d.settledTasks, []string{request})
 	}
 }
 
-// checkEnd returns the doubts that only a whole run can settle.
-func (in *interpreter) checkEnd() error {
+// question returns nil if the description has covered all replies so far.
+func (in *interpreter) question() error {
 	d := &in.doubts
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if d.strangeWrite != nil {
-		return in.askAboutWrite(*d.strangeWrite, nil)
+	open := sets.Filter(d.undeclared, func(u undeclaredReply) bool { return !slices.Contains(d.settledTasks, u.task) })
+	if len(open) == 0 && d.trialLoss != nil {
+		return control.Question{Why: d.trialLoss.Error()}
+	} else if len(open) == 0 {
+		return nil
 	}
 
-	// A value that nobody wrote is a violation, unless the reply is unlike any good read, or the store is known to refuse in such a reply.
-	isRefusal := func(it item) bool { return it.status < 300 && it.meaning.in("get") == notExecuted }
-	refusesLikeRead := in.valuePath == "" && slices.ContainsFunc(in.items, isRefusal)
-	for _, form := range slices.Sorted(maps.Keys(d.strangeReads)) {
-		got := d.strangeReads[form]
-		if d.marksReads || refusesLikeRead || !in.isLikeGoodRead(got) {
-			return in.ask("get", got, "this undeclared reply to a get counts as a read, and may be a violation, unless it is a refusal", notExecuted, confirmed)
+	var replies, wide []string
+	for _, u := range open {
+		replies = sets.Union(replies, []string{u.reply.String()})
+		wide = sets.Union(wide, in.wideItems(u))
+	}
+
+	// No effect settles a reply: a write that has none was either refused or lost.
+	example := open[0]
+	success := confirmed
+	if example.status >= 300 {
+		success = missing
+	}
+	why := in.store.wrong(string(unknown), "these undeclared replies may hide a lost write, a lost key or a corrupt value: %s · "+
+		"declare any that is no refusal or timeout first, as in %s", strings.Join(replies, " · "),
+		in.store.lineWith(success, example.operation+" "+example.pattern))
+	return control.Question{Why: why.Error(), Unknown: in.store.lineWith(unknown, wide...).inYAML()}
+}
+
+// wideItems returns items of Unknown for a reply and all others like it, so that the next error text raises no new question. Unknown
+// causes no false violation. So an item has the whole status, except for what is declared, unless that would take in the reads.
+func (in *interpreter) wideItems(u undeclaredReply) (items []string) {
+	narrow := []string{u.operation + " " + u.pattern}
+	if u.task != "" || u.status >= 300 {
+		return narrow
+	}
+
+	if u.operation == "get" {
+		field := in.flippedField(u.reply)
+		if field == "" && !in.doubts.marksReads {
+			return narrow
+		}
+		items = []string{strings.TrimSpace(fmt.Sprint("get ", u.status, " ", field)) + in.exceptions("get", u.status)}
+	} else {
+		for _, kind := range sets.Except(in.store.Kinds(), []linearizability.Kind{linearizability.Get}) {
+			items = append(items, fmt.Sprint(kind, " ", u.status, in.exceptions(string(kind), u.status)))
 		}
 	}
 
-	switch {
-	case d.maybeMissing != nil:
-		return in.ask("get", *d.maybeMissing, "this undeclared reply to a get may hide a lost key", missing, notExecuted)
-	case d.trialRead != nil && !d.readUnwritten:
-		return in.store.wrong("get", "before the run, a get returned a value that nobody wrote, so the store has a bug, "+
-			"unless this is a refusal that belongs in not-executed · %s", d.trialRead)
+	// A declared item may cover the whole status, or have exceptions of its own.
+	items = sets.Filter(items, func(written string) bool { return !strings.Contains(written+" ", " ! ") })
+	matches := func(written string) bool {
+		it, err := parseItem(unknown, written)
+		return err == nil && it.appliesTo(u.operation) && it.matches(u.reply)
 	}
-
-	// No effect shows whether the store had committed a change when it replied. Many reply as soon as they begin it.
-	items := slices.Concat(slices.Collect(maps.Values(d.tasks))...)
-	if len(items) == 0 {
-		return nil
+	if !slices.ContainsFunc(items, matches) {
+		return narrow
 	}
-	slices.Sort(items)
-	return in.store.wrong(string(confirmed), "the replies to membership changes or leadership transfers are not declared · if a reply means that the change is "+
-		"committed, the lab checks that it is never lost: %s · if it means only that the change has begun, or if it is a refusal, write %s",
-		in.store.lineWith(confirmed, items...), in.store.lineWith(unknown, items...))
+	return items
 }
 
-// askAboutWrite returns the error for an undeclared 2xx. No effect settles it: a write that has none was either refused or lost.
-func (in *interpreter) askAboutWrite(write exchange, nodes []string) error {
-	pattern := write.reply.loosePattern(nodes)
-	text := fmt.Sprintf("a %s got an undeclared 2xx, which may hide a lost write: %s · if the write is committed, write %s · "+
-		"if it never takes effect, write %s · if it may or may not, write %s", write.op.Kind, write.reply,
-		in.store.lineWith(confirmed, string(write.op.Kind)+" "+pattern), in.store.lineWith(notExecuted, pattern), in.store.lineWith(unknown, pattern))
-	if write.op.Kind == linearizability.CAS {
-		text += fmt.Sprintf(" · if the key held another value, write %s", in.store.lineWith(mismatch, pattern))
+// exceptions returns the end of an item that leaves out the declared replies with a status.
+func (in *interpreter) exceptions(operation string, status int) string {
+	var texts []string
+	for _, it := range in.items {
+		if it.status == status && it.appliesTo(operation) && it.meaning != unknown {
+			texts = sets.Union(texts, []string{" !" + it.text})
+		}
 	}
-	return in.store.wrong(string(confirmed), "%s", text)
+	if in.doubts.confirmsEmpty {
+		texts = sets.Union(texts, []string{" !="})
+	}
+	return strings.Join(texts, "")
 }
 
-// ask returns the error for a reply that may have either of two meanings.
-func (in *interpreter) ask(operation string, got reply, why string, either, or meaning) error {
-	written := operation + " " + got.loosePattern(nil)
-	return in.store.wrong(string(either), "%s: %s · depending on what this reply means, write %s · or %s", why, got,
-		in.store.lineWith(either, written), in.store.lineWith(or, written))
+var trueField = regexp.MustCompile(`("\w+": ?)true`)
+
+// flippedField returns a text such as "ok":false if the reply has it, and Confirmed has the opposite.
+func (in *interpreter) flippedField(got reply) string {
+	for _, field := range trueField.FindAllStringSubmatch(strings.Join(in.store.Replies.Confirmed, " "), -1) {
+		if strings.Contains(got.text(), field[1]+"false") {
+			return field[1] + "false"
+		}
+	}
+	return ""
 }

@@ -72,7 +72,7 @@ func (t *trial) observe(ctx context.Context, overwrites bool) (seen []observatio
 		if t.mayLackLeader(write) || t.mayLackLeader(t.last) {
 			return nil, notServed(write)
 		}
-		t.sawLoss = write.isOK() && t.last.isOK()
+		t.noteLoss(write, t.last)
 		return nil, t.store.wrong(string(write.op.Kind), format+", so either this request is wrong or the store has a bug · %s · %s", write, t.last)
 	}
 

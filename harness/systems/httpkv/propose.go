@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
@@ -24,19 +25,16 @@ type Line struct {
 var plainYAML = regexp.MustCompile(`^\w[\w. ]*$`)
 
 // String returns the line in the syntax of a compose file.
-func (l Line) String() string {
-	var values []string
+func (l Line) String() string { return l.Field + ": " + control.YAMLList(l.inYAML()) }
+
+func (l Line) inYAML() (values []string) {
 	for _, value := range l.Values {
 		if !plainYAML.MatchString(value) {
 			value = "'" + strings.NewReplacer("'", "''", "$", "$$").Replace(value) + "'"
 		}
 		values = append(values, value)
 	}
-
-	if len(values) == 1 {
-		return l.Field + ": " + values[0]
-	}
-	return l.Field + ": [" + strings.Join(values, ", ") + "]"
+	return values
 }
 
 // lineWith returns a field of Replies with more items.
@@ -93,22 +91,16 @@ var (
 // text returns the body in one line. The stars that hide a secret match it as a wildcard.
 func (r reply) text() string { return strings.Join(strings.Fields(mask.Text(string(r.body))), " ") }
 
-// split returns the reply without its data, which is the value and each token with a digit other than 0 and -1. It also returns these tokens.
-func (r reply) split(value string) (shape string, numbers []string) {
+// shape returns the reply without its data, which is the value and each token with a digit other than 0 and -1.
+func (r reply) shape(value string) string {
 	body := bytes.Replace(r.body, []byte(value), nil, 1)
-	shape = token.ReplaceAllStringFunc(string(bytes.TrimSpace(body)), func(found string) string {
+	shape := token.ReplaceAllStringFunc(string(bytes.TrimSpace(body)), func(found string) string {
 		if !digit.MatchString(found) || found == "0" || found == "-1" {
 			return found
 		}
-		numbers = append(numbers, found)
 		return "0x" // no other token of a shape has a digit and a letter
 	})
-	return fmt.Sprint(r.status, " ", shape), numbers
-}
-
-func (r reply) shape(value string) string {
-	shape, _ := r.split(value)
-	return shape
+	return fmt.Sprint(r.status, " ", shape)
 }
 
 // pattern returns an item, without an operation, that matches two replies to the same situation. It has a wildcard where their data

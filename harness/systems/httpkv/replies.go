@@ -198,9 +198,7 @@ func (in *interpreter) result(op linearizability.Operation, got reply) (_ linear
 	if isRead && (it.meaning == confirmed || it.meaning == undeclared && got.isSuccess()) {
 		return in.read(it, got)
 	}
-	if it.meaning == undeclared {
-		in.noteUndeclared(op, got)
-	}
+	in.noteOutcome(op.Kind, it, got)
 
 	switch it.meaning.in(operation) {
 	case confirmed:
@@ -213,10 +211,12 @@ func (in *interpreter) result(op linearizability.Operation, got reply) (_ linear
 	return attempt.Lost(op.Kind)("%s", got), it.String()
 }
 
-// read is result for a get with a 2xx that is neither missing nor a declared refusal. Whatever value it has goes to the checker.
+// read is result for a get with a 2xx that is neither missing nor a declared refusal.
 func (in *interpreter) read(it item, got reply) (_ linearizability.Result, line string) {
-	raw, value := in.valueIn(got)
-	in.noteRead(it, got, raw, value)
+	_, value := in.valueIn(got)
+	if !in.isRead(it, got, value) {
+		return attempt.Failed("%s", got), ""
+	}
 
 	line = "get: " + in.store.Requests[linearizability.Get]
 	if in.valuePath != "" {

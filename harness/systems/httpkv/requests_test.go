@@ -125,8 +125,8 @@ func TestAnItemGivesAReplyItsMeaning(t *testing.T) {
 		{linearizability.Put, "200 -12", "unknown"},
 		{linearizability.CAS, "200 stored", "ok swapped"},
 		{linearizability.CAS, "409", "ok"},
-		{linearizability.Get, `200 {"value":"v"}`, `ok "v"`},
-		{linearizability.Get, `200 {"value":""}`, `ok ""`},
+		{linearizability.Get, `200 {"value":"new"}`, `ok "new"`},
+		{linearizability.Get, `200 {"value":""}`, "failed"},
 		{linearizability.Get, `200 {"found":false}`, "ok"},
 		{linearizability.Get, "404 no key", "ok"},
 		{linearizability.Get, "404 no leader", "failed"},
@@ -218,6 +218,7 @@ func TestTheStepsOfOneOperationHaveDifferentIDs(t *testing.T) {
 
 func TestACASExpectsTheSpaceAtTheEndOfAValue(t *testing.T) {
 	store := described()
+	store.Replies.Confirmed = []string{"200"}
 	cas := operation(linearizability.CAS)
 	cas.Expect = *send(t, store, operation(linearizability.Get), func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "7.0 ") }).Got
 
@@ -318,7 +319,7 @@ func TestTheClusterSaysWhereTheSecondPortOfTheStatusIs(t *testing.T) {
 	store := fitting()
 	store.StatusPorts = map[string]int{"": 9000}
 
-	isProven := store.Prove(t.Context(), c, 0)
+	isProven := store.Prove(t.Context(), c, 0, nil)
 	inspector, _ := harness.Capability[harness.Inspector](store)
 	if got, err := inspector.Inspect(t.Context(), node); !isProven || err != nil || got.Term != 9 {
 		t.Errorf("proven: %t; got %+v and the error %v", isProven, got, err)

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,6 +40,8 @@ var plain = style{
 
 func status200() httpkv.Replies { return httpkv.Replies{Confirmed: []string{"200"}} }
 
+const asksAtEnd = "these undeclared replies may hide"
+
 const envelope = `200 {"code":%d,"msg":"%s","data":%s}`
 
 var styles = map[string]style{
@@ -55,7 +56,7 @@ var styles = map[string]style{
 	"404 for a needless delete":      {notDeleted: "404 no key"},
 	"the commit index and the term":  {created: `200 {"ok":true,"commit":{index},"term":{term}}`},
 	"a leader without a digit":       {created: `200 {"ok":true,"leader":"{leader}"}`},
-	"a name that a failover changes": {created: "200 stored by {leader}", asks: "a put got an undeclared 2xx"},
+	"a name that a failover changes": {created: "200 stored by {leader}", asks: asksAtEnd},
 	"the same with a bare status":    {created: "200 stored by {leader}", declared: status200()},
 	"only an index":                  {created: "200 {index}", refused: "forward", timeout: "200 -1", timeoutGet: "504", asks: "the lab can't derive a pattern"},
 	"202":                            {created: "202", asks: "the lab can't derive a pattern"},
@@ -89,10 +90,10 @@ var styles = map[string]style{
 	"a refusal in place of a value": {created: "200 OK", refused: "200 ask n1"},
 	"the same only under faults":    {created: "200 OK", refused: "forward", timeout: "200 timeout"},
 	"an error beside an empty value": {
-		found: `200 {"value":"{value}"}`, timeoutGet: `200 {"value":"","error":"timeout"}`, asks: "unless it is a refusal",
+		found: `200 {"value":"{value}"}`, timeoutGet: `200 {"value":"","error":"timeout"}`, asks: asksAtEnd,
 	},
 	"a timeout that differs only in its code": {
-		found: `200 {"code":200,"value":"{value}"}`, timeoutGet: `200 {"code":504,"value":""}`, asks: "unless it is a refusal",
+		found: `200 {"code":200,"value":"{value}"}`, timeoutGet: `200 {"code":504,"value":""}`, asks: asksAtEnd,
 	},
 	"an empty 200 as a refusal":  {created: "200 OK", refused: "200", refusedGet: "503", asks: "a put that had no effect"},
 	"a refusal like a mismatch":  {created: `200 {"ok":true}`, notSwapped: `200 {"ok":false}`, refused: `200 {"ok":false}`, refusedGet: "503", asks: "a cas that had no effect"},
@@ -201,19 +202,31 @@ func initialised(ctx context.Context, declared httpkv.Replies, c twoNodes) (*htt
 	return nil, errors.New("one correction was not enough")
 }
 
-// unknownLine matches the last item of the line that the lab offers for a 2xx whose write may or may not take effect.
-var unknownLine = regexp.MustCompile(`if it may or may not, write unknown: (?:\[.*, )?'([^']*)'`)
+// unknownLine matches the line that the lab offers for refusals and timeouts, and lineItem one of its items.
+var (
+	unknownLine = regexp.MustCompile(`(?:write|http:) unknown: ('[^']*'|\[.*?'\]|\w[\w ]*$)`)
+	lineItem    = regexp.MustCompile(`'[^']*'|\w[\w ]*`)
+)
+
+// offeredItems returns the items of that line in an error.
+func offeredItems(text string) (items []string) {
+	if line := unknownLine.FindStringSubmatch(text); line != nil {
+		for _, item := range lineItem.FindAllString(line[1], -1) {
+			items = append(items, strings.Trim(item, "'"))
+		}
+	}
+	return items
+}
 
 // verdictOf is firstVerdictOf for a user who answers each question about a refusal or a timeout with the line that the lab prints.
 func verdictOf(t *testing.T, st style, bug string) (got string) {
 	for range 3 {
 		got = firstVerdictOf(t, st, bug)
-		offered := unknownLine.FindStringSubmatch(got)
 		isQuoted := func(reply string) bool { return reply != "" && strings.Contains(got, "status "+reply+" ·") }
-		if offered == nil || !isQuoted(st.refused) && !isQuoted(st.timeout) {
+		if offeredItems(got) == nil || !isQuoted(st.refused) && !isQuoted(st.timeout) || strings.Contains(got, "<nil>") {
 			break
 		}
-		st.declared.Unknown = append(slices.Clip(st.declared.Unknown), offered[1])
+		st.declared.Unknown = offeredItems(got)
 	}
 	return got
 }
@@ -265,10 +278,11 @@ func firstVerdictOf(t *testing.T, st style, bug string) string {
 		do("n1", linearizability.Get, "")
 	}
 
-	if err := store.Err(); err != nil {
+	verdict := linearizability.Check(t.Context(), history, linearizability.Options{}).Verdict
+	if err := store.Err(); err != nil && verdict != linearizability.Fail {
 		return err.Error()
 	}
-	return string(linearizability.Check(t.Context(), history, linearizability.Options{}).Verdict)
+	return string(verdict)
 }
 
 func TestNoCorrectStoreFailsAndNoBrokenStorePassesInAnyStyleOfReplies(t *testing.T) {
@@ -279,10 +293,10 @@ func TestNoCorrectStoreFailsAndNoBrokenStorePassesInAnyStyleOfReplies(t *testing
 		for _, bug := range []string{"", "lost write", "empty value", "damaged value"} {
 			all.Go(func() {
 				got := verdictOf(t, st, bug)
-				refusesWith200 := strings.HasPrefix(st.refused, "200") || strings.HasPrefix(st.timeout, "200")
-				mayBeRefusal := bug == "damaged value" && st.found == "" && refusesWith200 && strings.Contains(got, "unless it is a refusal")
 				want := cmp.Or(st.asks, map[bool]string{true: "PASS", false: "FAIL"}[bug == ""])
-				if !strings.Contains(got, want) && !mayBeRefusal {
+				mayBeRefusal := strings.HasSuffix(bug, " value") && strings.Contains(got, asksAtEnd)
+				isProven := bug != "" && got == "FAIL"
+				if !strings.Contains(got, want) && !mayBeRefusal && !isProven {
 					t.Errorf("%s, with the bug %q: got %s; want %s", name, bug, got, want)
 				}
 			})
@@ -296,7 +310,7 @@ func TestARunAsksForTheLineThatInitWouldWrite(t *testing.T) {
 	c := twoNodes{endpoints: map[string]string{"n1": listen(t, s.node(true)), "n2": listen(t, s.node(false))}}
 	store := described()
 
-	isProven := store.Prove(t.Context(), c, time.Minute)
+	isProven := store.Prove(t.Context(), c, time.Minute, nil)
 	if err := store.Err(); isProven || !strings.Contains(fmt.Sprint(err), `confirmed: ['put 200 {"ok":true,"commit":*}', `) {
 		t.Errorf("proven: %t; the error is %v", isProven, err)
 	}
@@ -344,7 +358,7 @@ func TestAnUndeclaredErrorOfAGetKeepsARunFromPassingOnlyIfItMayMeanAMissingKey(t
 		store.Replies.Missing = []string{c.missing}
 		send(t, store, operation(linearizability.Get), replying(c.reply))
 
-		if err := store.Err(); strings.Contains(fmt.Sprint(err), "may hide a lost key") != c.asks {
+		if err := store.Err(); strings.Contains(fmt.Sprint(err), asksAtEnd) != c.asks {
 			t.Errorf("%+v: got the error %v", c, err)
 		}
 	}
@@ -364,29 +378,80 @@ func wrongOnce(t *testing.T, method string, n int64, wrong http.HandlerFunc) two
 	return twoNodes{endpoints: map[string]string{"n1": node, "n2": node}}
 }
 
-func TestAWriteThatIsLostOnlyDuringTheTrialKeepsARunFromPassing(t *testing.T) {
+func TestAWriteThatATrialLosesOutsideOfAHistoryKeepsARunFromPassing(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	store := fitting()
 
-	store.Prove(t.Context(), wrongOnce(t, http.MethodPut, 3, replying("200")), time.Minute)
-	if err := store.Err(); !strings.Contains(fmt.Sprint(err), "a get does not return its value") {
+	store.Prove(t.Context(), wrongOnce(t, http.MethodPut, 3, replying("200")), time.Minute, nil)
+	if err := store.Err(); !strings.Contains(fmt.Sprint(err), "a get contradicted a confirmed write") {
 		t.Errorf("got the error %v", err)
 	}
 }
 
-func TestAValueThatNobodyWroteDuringTheTrialGoesUnreportedOnlyIfTheCheckerGetsOneToo(t *testing.T) {
-	damaged := replying(`200 {"value":"<nil>"}`)
-	store := fitting()
+func TestAWriteThatAnyNodeLosesInTheTrialIsAViolationInTheHistory(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
 
-	isProven := store.Prove(t.Context(), wrongOnce(t, http.MethodGet, 3, damaged), time.Minute)
-	if err := store.Err(); !isProven || !strings.Contains(fmt.Sprint(err), "a value that nobody wrote") {
-		t.Errorf("proven: %t; got the error %v", isProven, err)
+	for _, nth := range []int64{1, 2, 3} { // the first put at each node, and one of the later ones
+		var history []linearizability.Operation
+		record := func(node string, op linearizability.Operation, send func() linearizability.Result) {
+			op.ID = int64(len(history) + 1)
+			op.Call = time.Duration(2 * op.ID)
+			op.Return = op.Call + 1
+			op.Result = send()
+			history = append(history, op)
+		}
+
+		store := fitting()
+		isProven := store.Prove(t.Context(), wrongOnce(t, http.MethodPut, nth, replying("200")), time.Minute, record)
+		verdict := linearizability.Check(t.Context(), history, linearizability.Options{}).Verdict
+		if !isProven || store.Err() != nil || verdict != linearizability.Fail {
+			t.Errorf("put %d is lost; proven: %t; the verdict is %s, and the error %v", nth, isProven, verdict, store.Err())
+		}
 	}
+}
 
-	send(t, store, operation(linearizability.Get), damaged)
-	if err := store.Err(); err != nil {
-		t.Errorf("the error %v hides the verdict of the checker", err)
+func TestAValueThatNobodyWroteIsAReadOnlyIfConfirmedSaysSo(t *testing.T) {
+	for _, confirmed := range [][]string{nil, {"200"}} {
+		store := described()
+		store.Replies.Confirmed = confirmed
+
+		got := send(t, store, operation(linearizability.Get), replying("200 <nil>"))
+		if isRead := got.Outcome == linearizability.OK; isRead != (confirmed != nil) || isRead != (store.Err() == nil) {
+			t.Errorf("with confirmed: %q, got %+v and the error %v", confirmed, got, store.Err())
+		}
+	}
+}
+
+func TestOneLineSettlesTheRefusalsThatHaveNotComeYet(t *testing.T) {
+	for success, refusal := range map[string]string{`200 "ok":true`: `200 {"ok":false,"error":%q}`, "200 =OK": "200 ERR %s"} {
+		declaring := func(unknown []string) *httpkv.System {
+			store := described()
+			store.Replies.Confirmed = []string{success}
+			store.Replies.NotExecuted = []string{"200 read-only"}
+			store.Replies.Unknown = unknown
+			return store
+		}
+		refuse := func(store *httpkv.System, kind linearizability.Kind, texts ...string) {
+			for _, text := range texts {
+				send(t, store, operation(kind), replying(fmt.Sprintf(refusal, text)))
+			}
+		}
+
+		first := declaring(nil)
+		refuse(first, linearizability.Put, "no leader", "timeout", "no leader")
+		question := fmt.Sprint(first.Err())
+		if strings.Count(question, "status 200") != 2 {
+			t.Errorf("the question does not list each reply once: %s", question)
+		}
+
+		second := declaring(offeredItems(question))
+		refuse(second, linearizability.Delete, "disk full", "read-only")
+		confirmation := send(t, second, operation(linearizability.Put), replying(strings.Replace(success, "=", "", 1)))
+		if err := second.Err(); err != nil || confirmation.Outcome != linearizability.OK {
+			t.Errorf("after %s, got %+v and the error %v", question, confirmation, err)
+		}
 	}
 }
 
@@ -398,7 +463,7 @@ func TestAnUndeclaredSuccessOfAGetIsNotDroppedIfConfirmedMatchesTheOtherReads(t 
 	send(t, store, operation(linearizability.Put), replying(`200 {"ok":true}`))
 	send(t, store, operation(linearizability.Get), replying(`200 {"ok":true,"value":"new"}`))
 	send(t, store, operation(linearizability.Get), replying(`200 {"value":""}`))
-	if err := store.Err(); !strings.Contains(fmt.Sprint(err), `not-executed: 'get 200 {"value":""}'`) {
+	if err := store.Err(); !strings.Contains(fmt.Sprint(err), `unknown: 'get 200 !"ok":true'`) {
 		t.Errorf("got the error %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/attempt"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/sleep"
@@ -32,21 +33,31 @@ func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, er
 	if err := t.run(ctx, t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus, t.tryMember); err != nil {
 		return nil, err
 	}
+	if t.loss != nil {
+		t.notes = append(t.notes, t.loss.Error())
+	}
 	return t.notes, nil
 }
 
 // Prove is the part of Try with which each run begins, and reports whether the description has passed it. It repeats the trial for the
 // time `patience`, because the cluster may still be starting. If the description does not fit by then, Validate returns the reason.
-func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Duration) bool {
+//
+// Each operation goes to `history`. If that is nil, Err reports a write that the trial lost.
+func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Duration, history control.Recording) bool {
 	isDescribed := s.Replies != nil || s.Paths.Role != "" || len(s.StatusPorts) > 0
 	for began := time.Now(); isDescribed && !s.proven.Load(); {
 		t := s.newTrial(c)
+		t.history = history
 		steps := []func(context.Context) error{t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus}
 		if s.Replies == nil {
 			steps = steps[len(steps)-1:]
 		}
 
 		err := t.run(ctx, steps...)
+		if history == nil {
+			s.interpreter().doubts.noteLoss(t.loss)
+		}
+
 		isLate := time.Since(began) >= patience
 		if isLate && errors.Is(err, ErrNotServed) {
 			err = cmp.Or(t.lacking.orNil(), err)
@@ -55,7 +66,7 @@ func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Dur
 		case err == nil:
 		case ctx.Err() != nil || errors.Is(err, ErrNotServed) && isLate: // the run explains a cluster that serves nobody
 			return false
-		case isLate || t.sawLoss || errors.As(err, new(*Incomplete)):
+		case isLate || errors.As(err, new(*Incomplete)):
 			s.interpreter().doubts.raise(err)
 			return false
 		default:
@@ -76,7 +87,8 @@ type trial struct {
 	cluster      harness.Cluster
 	nodes        []string
 	client       *client
-	isThorough   bool // the trial also proposes the lines without which verdicts are right, but weaker
+	isThorough   bool              // the trial also proposes the lines without which verdicts are right, but weaker
+	history      control.Recording // may be nil
 
 	puts     []exchange // the first one at each node
 	put      exchange   // that of the writer, a node whose reads show its put
@@ -85,8 +97,8 @@ type trial struct {
 	observed []observation
 	last     exchange
 
-	sawLoss   bool      // declared replies have contradicted each other, which a second pass must not undo
-	unwritten *exchange // a get of a value that nobody wrote
+	// loss describes a confirmed write that reads don't show. Once a pass has proven the description, it is a bug of the store.
+	loss error
 
 	lacking Incomplete
 	notes   []string
@@ -113,13 +125,6 @@ func (t *trial) run(ctx context.Context, steps ...func(context.Context) error) e
 		}
 	}
 
-	if t.read.reply != nil { // the clients now know what a good read looks like
-		t.store.interpreter().result(t.read.op, *t.read.reply)
-	}
-	d := &t.store.interpreter().doubts
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.trialRead = t.unwritten
 	t.store.proven.Store(true)
 	return nil
 }
@@ -158,17 +163,27 @@ func (t *trial) do(ctx context.Context, node string, op linearizability.Operatio
 
 	op.ID = t.store.nextID() // above the numbers of the run that follows
 	e := exchange{op: op, node: node, request: t.store.formOf(op.Kind).String()}
-	endpoint, err := t.cluster.Endpoint(ctx, node)
-	if err != nil {
-		e.Error = err.Error()
-	} else {
+	send := func() linearizability.Result {
+		endpoint, err := t.cluster.Endpoint(ctx, node)
+		if err != nil {
+			e.Result = attempt.Failed("%v", err)
+			return e.Result
+		}
+
 		e.Result, e.reply = t.client.execute(ctx, endpoint, op, redirectsMax)
+		if e.reply != nil && !t.isThorough {
+			t.store.interpreter().result(op, *e.reply) // the run asks about an undeclared reply
+		}
+		return e.Result
+	}
+
+	if t.history == nil {
+		send()
+	} else {
+		t.history(node, op, send)
 	}
 	if e.Exchange != nil {
 		e.request = e.Exchange.Request
-	}
-	if e.Got != nil && !t.store.hasWritten(*e.Got) {
-		t.unwritten = &e
 	}
 	t.last = e
 	return e
@@ -178,7 +193,10 @@ func (t *trial) newKey() string { return fmt.Sprintf("raftlab-%d", t.store.nextI
 
 // write sends a new value.
 func (t *trial) write(ctx context.Context, node string, kind linearizability.Kind, key, expect string) exchange {
-	op := linearizability.Operation{Kind: kind, Key: key, Expect: expect}
+	op := linearizability.Operation{Kind: kind, Key: key}
+	if kind == linearizability.CAS {
+		op.Expect = expect
+	}
 	if kind != linearizability.Delete {
 		op.Value = fmt.Sprintf("value-%06d", t.store.nextID()%1e6)
 	}
@@ -228,6 +246,14 @@ func (t *trial) mayLackLeader(e exchange) bool {
 
 func notServed(e exchange) error { return fmt.Errorf("%w · %s", ErrNotServed, e) }
 
+// noteLoss takes a write, and a read that contradicts it.
+func (t *trial) noteLoss(write, read exchange) {
+	if write.isOK() && read.isOK() {
+		t.loss = t.store.wrong(string(write.op.Kind), "before the load, a get contradicted a confirmed write; "+
+			"the workload registers checks these operations too · %s · %s", write, read)
+	}
+}
+
 // findWriter sends a put to each node, and looks for one that shows its put.
 func (t *trial) findWriter(ctx context.Context) error {
 	var candidates []exchange
@@ -258,7 +284,7 @@ func (t *trial) findWriter(ctx context.Context) error {
 		if t.mayLackLeader(t.read) {
 			return notServed(t.read)
 		}
-		t.sawLoss = t.put.isOK() && t.read.isOK()
+		t.noteLoss(t.put, t.read)
 		return t.store.wrong("get", "no node returns the value that was just written: either one of these requests is wrong, "+
 			"or the store doesn't apply its writes (see the node logs) · %s · %s", t.put, t.read)
 	}
@@ -321,8 +347,11 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 
 		m := t.meaningOf(put)
 		isUnlike := put.reply.shape("") != t.put.reply.shape("") || len(t.lacking.Lines) > 0
-		if m == confirmed && isUnlike && !t.tookEffect(ctx, put) {
-			return t.ambiguous(put, t.put, "a put that had no effect")
+		if m == confirmed && !t.tookEffect(ctx, put) {
+			t.noteLoss(put, t.last)
+			if isUnlike {
+				return t.ambiguous(put, t.put, "a put that had no effect")
+			}
 		}
 		if m != confirmed {
 			if err := t.tryRefusals(ctx, put); err != nil {
@@ -342,8 +371,8 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 		}
 	}
 
-	if unsettled != nil && unsettled.reply.status < 300 && len(t.lacking.Lines) == 0 {
-		return t.askAboutWrite(*unsettled, t.nodes)
+	if unsettled != nil && unsettled.reply.status < 300 && len(t.lacking.Lines) == 0 && t.isThorough { // a run asks at its end
+		return t.askAboutWrite(*unsettled)
 	}
 
 	// No trial can show that a write will never take effect: a deposed leader may give the same reply for a write in its log.
@@ -352,6 +381,16 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 			"declare it and the lab will check that too: %s", unsettled, t.store.lineWith(notExecuted, unsettled.reply.loosePattern(t.nodes))))
 	}
 	return t.doubts.raised()
+}
+
+// askAboutWrite returns the error for an undeclared 2xx to a put. No effect settles it: a put that has none was either refused or lost.
+func (t *trial) askAboutWrite(put exchange) error {
+	s := t.store
+	pattern := put.reply.loosePattern(t.nodes)
+	wide := t.wideItems(undeclaredReply{reply: *put.reply, operation: "put", pattern: pattern})
+	return s.wrong(string(confirmed), "a put got an undeclared 2xx, which may hide a lost write: %s · if the write is committed, write %s · "+
+		"if it never takes effect, write %s · if it may or may not, write %s", put.reply,
+		s.lineWith(confirmed, "put "+pattern), s.lineWith(notExecuted, pattern), s.lineWith(unknown, wide...))
 }
 
 // ambiguous returns the error for a reply that has the meaning of a genuine one, but not its effect.
@@ -404,8 +443,8 @@ func (t *trial) tryReads(ctx context.Context, put exchange) error {
 	refusesWith2xx := t.meaningOf(put) != confirmed && put.reply.status < 300
 	raw, _ := t.valueIn(*t.read.reply)
 	isUnlike := t.valuePath == "" || read.reply.shape("") != t.read.reply.shape(raw)
-	if m == undeclared && read.isOK() && refusesWith2xx && isUnlike {
-		t.learn(notExecuted, "get "+read.reply.loosePattern(t.nodes), read, true)
+	if m == undeclared && read.reply.isSuccess() && refusesWith2xx && isUnlike {
+		t.learn(notExecuted, "get "+read.reply.loosePattern(t.nodes), read, false)
 	}
 	return nil
 }

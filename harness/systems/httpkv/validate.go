@@ -30,15 +30,15 @@ func (s *System) Validate() error {
 		s.checkETags(), s.interpreter().doubts.raised())
 }
 
-// Err ends a run without a verdict if its replies show that Replies is wrong or incomplete. Some replies come only under faults.
+// Err keeps a run from passing if its replies show that Replies is wrong or incomplete. Some replies come only under faults.
 func (s *System) Err() error {
 	if s.Replies == nil {
 		return nil
 	}
-	if err := cmp.Or(s.Validate(), s.interpreter().checkEnd()); err != nil {
-		return fmt.Errorf("%w: %w", control.ErrOption, err)
+	if err := s.Validate(); err != nil {
+		return control.Question{Why: err.Error()}
 	}
-	return nil
+	return s.interpreter().question()
 }
 
 // wrong returns an error about a field.

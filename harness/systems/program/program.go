@@ -1,7 +1,6 @@
 package program
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -61,7 +61,7 @@ type System struct {
 	broke      error // with which Options.Broken was called
 	ended      int   // number of times that the program ended by itself
 	lastEnd    error
-	undeclared string // the first question of the program about a reply
+	undeclared []string // the first questions of the program about replies
 }
 
 // New returns a System that executes operations with a program. The System `base` starts the nodes. If the lab does not
@@ -190,8 +190,8 @@ func (s *System) Err() error {
 		return fmt.Errorf("the client program gave no valid answer to its first %d operations: %v; if it starts slowly, use fewer --clients",
 			invalidMax, s.broke)
 	}
-	if s.undeclared != "" {
-		return fmt.Errorf("%w: the client program got a reply that its settings don't cover; %s", control.ErrOption, s.undeclared)
+	if len(s.undeclared) > 0 {
+		return control.Question{Why: "the client program got replies that its settings don't cover; " + strings.Join(s.undeclared, " · ")}
 	}
 	if s.answered || s.lastError == nil {
 		return nil
@@ -215,12 +215,16 @@ func (s *System) noteEnd(err error) {
 	}
 }
 
-// noteUndeclared notes an error with which the program says that it cannot tell what a reply means. The run then gets no verdict.
+const questionsMax = 10
+
+// noteUndeclared notes an error with which the program says that it cannot tell what a reply means. The run then cannot pass.
 func (s *System) noteUndeclared(text string) {
 	if question, isUndeclared := strings.CutPrefix(text, "undeclared: "); isUndeclared {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.undeclared = cmp.Or(s.undeclared, question)
+		if len(s.undeclared) < questionsMax {
+			s.undeclared = sets.Union(s.undeclared, []string{question})
+		}
 	}
 }
 

@@ -2,12 +2,39 @@ package control
 
 import (
 	"errors"
+	"strings"
 
 	"raftlab/internal/disk/diskfault"
 )
 
 // ErrOption means that the user has set an option to a wrong value, such as the name of a node that does not exist.
 var ErrOption = errors.New("invalid option")
+
+// Question is the error of a system whose replies mean more than the user has declared. The history has no result for their operations, so
+// a violation still counts. A run that the question has kept from starting has a wrong option.
+type Question struct {
+	Why string `json:"why"`
+	// Unknown is the value of the field `unknown` below http that settles it, as items in YAML. It may be empty.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+func (q Question) Unwrap() error { return ErrOption }
+func (q Question) Error() string { return ErrOption.Error() + ": " + q.String() }
+
+func (q Question) String() string {
+	if len(q.Unknown) == 0 {
+		return q.Why
+	}
+	return q.Why + " · for refusals and timeouts, add this under http: unknown: " + YAMLList(q.Unknown)
+}
+
+// YAMLList returns a single item as it is, and otherwise a list.
+func YAMLList(items []string) string {
+	if len(items) == 1 {
+		return items[0]
+	}
+	return "[" + strings.Join(items, ", ") + "]"
+}
 
 // ErrInUse means that another run tests these nodes, or may still be testing them.
 var ErrInUse = errors.New("another run is using these nodes")

@@ -80,9 +80,11 @@ func untilOK(ctx context.Context, rec Recorder, c harness.Client, op linearizabi
 	}
 }
 
-// LoadByReturn returns the operations of the load, without the final reads, sorted by the time of their return.
+// LoadByReturn returns the operations of the load, without the trial and the final reads, sorted by the time of their return.
 func LoadByReturn(ops []linearizability.Operation) []linearizability.Operation {
-	load := slices.DeleteFunc(slices.Clone(ops), func(op linearizability.Operation) bool { return op.Phase == harness.FinalReads })
+	load := slices.DeleteFunc(slices.Clone(ops), func(op linearizability.Operation) bool {
+		return op.Phase == harness.FinalReads || op.Phase == control.TrialPhase
+	})
 	slices.SortStableFunc(load, func(a, b linearizability.Operation) int { return int(max(a.Return, a.Call) - max(b.Return, b.Call)) })
 	return load
 }

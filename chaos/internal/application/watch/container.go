@@ -25,7 +25,7 @@ type container struct {
 	restarts         []restart     // by the engine, without those that are usual
 	recycled         time.Time     // the latest usual restart
 	start            time.Duration // the age of its process when it last showed a new sign of work
-	crash            trouble       // its first death by a signal such as SIGSEGV; zero if there was none
+	crash            trouble       // its first proven bug, such as SIGSEGV or a runtime error; zero if there was none
 	awaitedByCompose time.Duration // its age at the first look, if it was healthy then
 
 	// What the faults have done.

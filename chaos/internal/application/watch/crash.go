@@ -14,13 +14,11 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// This file tells a process that a bug has ended from one that may have chosen to exit.
+// This file knows texts that prove a bug. They only sharpen a verdict: any other exit is a question until the project declares it.
 
 // The last words with which a runtime ends a process for a bug in it. A program may call panic or abort on purpose, as when its database is
 // down, so neither counts by itself. Nor does a lack of memory, which a fault may cause.
 var (
-	goBug = regexp.MustCompile(`^panic: (runtime error: |interface conversion: |assignment to entry in nil map|` +
-		`(send on|close of) (closed|nil) channel|sync: )|^fatal error: (concurrent map |all goroutines are asleep|stack overflow|sync: )`)
 	nativeBug = regexp.MustCompile(`^(Assertion |SUMMARY: \w+Sanitizer)`)
 
 	// AddressSanitizer says ABORTING only if a report ends the process. It doesn't for a leak, or with halt_on_error=0.
@@ -74,10 +72,10 @@ func uncaughtBug(exit containers.Exit) string {
 	return ""
 }
 
-// reportedBug returns the message with which Go, an assertion or AddressSanitizer has ended a process, or an empty string.
+// reportedBug returns the message with which an assertion or AddressSanitizer has ended a process, or an empty string.
 func reportedBug(exit containers.Exit) string {
-	const addressSanitizer, goPanic, abort = 1, 2, 128 + int(syscall.SIGABRT)
-	if !slices.Contains([]int{addressSanitizer, goPanic, abort}, exit.Code) {
+	const addressSanitizer, abort = 1, 128 + int(syscall.SIGABRT)
+	if exit.Code != addressSanitizer && exit.Code != abort {
 		return ""
 	}
 
@@ -87,10 +85,9 @@ func reportedBug(exit containers.Exit) string {
 	}
 
 	last := reports[len(reports)-1] // the process has survived the others
-	isOfGo := exit.Code != addressSanitizer && goBug.MatchString(last.First)
 	isNative := exit.Code == abort && nativeBug.MatchString(last.Message) ||
 		exit.Code == addressSanitizer && fatalAddressReport.MatchString(exit.Log[last.Offset:])
-	if isOfGo || isNative && !sanitizerLacksMemory.MatchString(last.Message) {
+	if isNative && !sanitizerLacksMemory.MatchString(last.Message) {
 		return last.Message
 	}
 	return ""

@@ -123,6 +123,9 @@ func (w *Watch) readLog(ctx context.Context, c *container) error {
 		defer w.mu.Unlock()
 
 		c.log.read = later(c.log.read, line.At)
+		if w.system != nil && !w.isOutside(c) {
+			c.noteRuntimeError(line, w.system)
+		}
 		if !c.log.fixed.IsZero() {
 			c.log.compare(line)
 			return

@@ -1,18 +1,14 @@
 package watch
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/exits"
-	"raftlab/internal/backend/containers"
-	"raftlab/internal/sleep"
 )
 
-// This file judges what the looks at a container have shown: its symptom, its crashes and its restarts.
+// This file judges what the looks at a container have shown: its symptom and its restarts.
 
 // judgeSymptom judges the process, the health check and the ports.
 func (c *container) judgeSymptom(m moment) condition {
@@ -65,33 +61,6 @@ func (c *container) stay(m moment) time.Duration {
 		return max(stay, c.usual.Start+steady, m.bound)
 	}
 	return stay
-}
-
-// exitsEvery has odd nanoseconds, so that nothing else happens at the same moment.
-const exitsEvery = 500*time.Millisecond + 719
-
-// FollowExits lets the Watch see crashes. A look misses them, because the restart policy may have started the next process by then.
-func (w *Watch) FollowExits(source containers.ExitRecorder) {
-	w.followers.Go(func() {
-		for ; w.ctx.Err() == nil; sleep.For(w.ctx, exitsEvery) {
-			ended, _ := source.TakeExits(w.ctx) // the looks report a Docker daemon that fails
-			for _, exit := range ended {
-				w.noteExit(exit)
-			}
-		}
-	})
-}
-
-func (w *Watch) noteExit(exit containers.Exit) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	c := w.containerNamed(exit.Node)
-	bug := cmp.Or(exits.FatalSignal(exit), fatalBug(exit))
-	if c == nil || bug == "" || c.crash.Symptom != "" || w.isOutside(c) {
-		return
-	}
-	c.crash = c.trouble(application.Crashes, fmt.Sprintf("crashed with %s (exit code %d)", bug, exit.Code), exit.At)
 }
 
 // judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.

@@ -28,8 +28,11 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	}
 
 	for _, c := range w.checked() {
-		if !w.firstFault.IsZero() {
+		if w.system != nil || !w.firstFault.IsZero() {
 			_ = w.readLog(ctx, c) // the run reports a log that cannot be read
+		}
+		if len(w.recoveries) > 0 {
+			w.recoveries[len(w.recoveries)-1].addLateCrash(c)
 		}
 		r.Containers = append(r.Containers, w.recordOf(c, zero))
 		if c.polled.IsZero() {

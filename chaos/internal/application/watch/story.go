@@ -55,10 +55,9 @@ func (c *container) ownError(t trouble, healed, end time.Time) (containers.Line,
 		from = t.since
 	}
 
-	hasEnded := t.Symptom == application.Down || t.Symptom == application.Restarts || t.Symptom == application.Crashes
 	started := c.state.Started.Add(c.usual.Start + steady)
 	return c.log.lastErrorBetween(from, end, func(line containers.Line) bool {
-		return !hasEnded && line.At.Before(started) && c.log.isFamiliar(line)
+		return !t.HasExited() && line.At.Before(started) && c.log.isFamiliar(line)
 	})
 }
 

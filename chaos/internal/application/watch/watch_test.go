@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,7 +80,7 @@ func TestOnlyASignalThatNoProgramChoosesFailsAServiceThatRunsAgain(t *testing.T)
 		{Code: 2, Log: nilPointer}: true,
 		{Code: 134, Log: "#\n#  SIGSEGV (0xb) at pc=0x7f, pid=1, tid=7\n"}: true,
 
-		{Code: 137, Log: nilPointer}:          false, // a child has crashed earlier
+		{Code: 137}:                           false,
 		{Code: 2, Log: "panic: no database"}:  false,
 		{Code: 1, Log: "connection refused"}:  false,
 		{Code: 134, Log: "handles SIGSEGV: "}: false,
@@ -111,8 +112,8 @@ func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
 		"a closed channel":        {2, survived + "panic: send on closed channel" + stack, true},
 		"a failed assertion":      {134, assertion, true},
 		"a panic on purpose":      {2, "panic: dial tcp: connection refused" + stack, false},
-		"the same, after a bug":   {2, index + "panic: no database" + stack, false},
-		"panics that it survived": {2, survived, false},
+		"the same, after a bug":   {2, index + "panic: no database" + stack, true},
+		"panics that it survived": {2, survived, true},
 		"no memory":               {2, "fatal error: runtime: out of memory" + stack, false},
 		"an abort on purpose":     {134, "terminate called after throwing an instance of 'pqxx::broken_connection'\n", false},
 		"a kill":                  {137, index + assertion, false},
@@ -120,6 +121,25 @@ func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
 		r, err := (&project{exit: containers.Exit{Node: "worker", Code: c.code, Log: c.log}}).run(t, application.System{})
 		if got := symptoms(r); err != nil || slices.Contains(got, "worker: crashes") != c.crashes || len(got) > 1 {
 			t.Errorf("%s: the troubles are %q, with the error %v", name, got, err)
+		}
+	}
+}
+
+func TestAGoRuntimeErrorFailsAServiceWhereverItIsLogged(t *testing.T) {
+	const nilPointer = "runtime error: invalid memory address or nil pointer dereference"
+	system := application.System{Harmless: regexp.MustCompile("self-test")}
+
+	for line, fails := range map[string]bool{
+		"http: panic serving 10.0.0.1:80: " + nilPointer: true,
+		`{"level":"error","error":"` + nilPointer + `"}`: true,
+		"child | fatal error: concurrent map writes":     true,
+		"http: panic serving 10.0.0.1:80: no database":   false,
+		"non-fatal error: runtime error: no such table":  false,
+		"self-test: " + nilPointer:                       false,
+	} {
+		r, err := (&project{log: every(time.Hour, struck, never, line)}).run(t, system)
+		if got := symptoms(r); err != nil || slices.Equal(got, []string{"worker: crashes"}) != fails {
+			t.Errorf("after %q, the troubles are %q, with the error %v", line, got, err)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
@@ -331,5 +332,21 @@ func TestADoubtSurvivesTheSummaryOfAPod(t *testing.T) {
 			t.Fatalf("in %d bytes: %v: %s: %s", most, err, sum.Verdict, sum.Reason)
 		}
 		most = len(packed)
+	}
+}
+
+func TestAHuntGoesOnAfterUndeclaredRepliesAndAsksAboutAllInOneLine(t *testing.T) {
+	runs := 0
+	s, dir, _ := hunted(t, healthy, fiveRuns, changingRuns(func(_ schedule.Schedule, r *verdict.Result) error {
+		r.Verdict = verdict.Unknown
+		r.Checks = append(r.Checks, verdict.Check{Name: checklist.Replies, Verdict: verdict.Unknown})
+		r.Undeclared = []declare.Missing{{Why: "status 200 maybe", Field: declare.UnknownReplies, Items: []string{fmt.Sprint(200 + min(runs, 1))}}}
+		runs++
+		return nil
+	}))
+
+	page := read(t, dir, summary.PageFile)
+	if s.Verdict != verdict.Unknown || runs < 5 || !strings.Contains(page, "\nunknown: [200, 201]\n") {
+		t.Errorf("after %d runs:\n%s", runs, page)
 	}
 }

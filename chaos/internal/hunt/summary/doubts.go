@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/record/calls"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -175,6 +176,8 @@ func (s *Summary) doubtsText() string {
 // lines returns what a team adds to accept a doubt, and says where. No line accepts an application that fails without a fault.
 func (d doubt) lines() (advice string, lines []string) {
 	switch {
+	case strings.HasPrefix(d.field, declare.UnknownReplies+":"):
+		return "For refusals and timeouts, add under http:", []string{d.field}
 	case d.field != "":
 		return "If this is expected, add to x-raftlab:", []string{d.field}
 	case len(d.known) == 0:

@@ -27,6 +27,8 @@ const (
 	Proven        = "every fault proven"
 	WholeSchedule = "whole schedule"
 	Coverage      = "coverage"
+	Replies       = "declared replies"
+	ServiceExits  = "declared exits"
 	Records       = "records"
 	Load          = "load"
 	Run           = "run"
@@ -158,6 +160,10 @@ var all = []Check{
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few replies to find a violation, an operation never succeeded, an " +
 			"expected election is missing, or the store [dropped a voter](#automatic-membership-changes) on its own or did not let a node join"},
+	{Name: Replies, Class: Safety,
+		FailsIf: "never; the verdict is UNKNOWN if a reply that could hide a violation has no [declared meaning](client.md#the-outcome)"},
+	{Name: ServiceExits, Class: Safety,
+		FailsIf: "never; the verdict is UNKNOWN if a service [exits](#exits) with a non-zero code that the lab didn't cause"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,

@@ -13,13 +13,14 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
-// checkApplication adds the checks that take the place of those of a cluster. It has none for panics, because a service may end when it
-// loses its database, and rely on its restart policy. Only a signal such as SIGSEGV is a bug in any case.
+// checkApplication adds the checks that take the place of those of a cluster. It has none for panics: a runtime error fails the check
+// of its service, and a deliberate panic is an exit like any other.
 func (j *judge) checkApplication() {
 	a := j.Application
 	if j.Healed != nil {
@@ -50,6 +51,10 @@ func (j *judge) checkApplication() {
 	j.checkRegression(a)
 	j.add(checklist.Coverage, j.checkInjected)
 	j.checkEnvironment()
+
+	for _, e := range diagnosis.Exceptions(j.logTexts()) { // a framework prints those that a handler has not caught, and goes on
+		j.addWarning(warning{text: "an exception in the log of " + e.String(), kind: e.Node + ": " + kindOf(e.Line)})
+	}
 }
 
 // checkLoad adds a check for each request that runs beside a service.

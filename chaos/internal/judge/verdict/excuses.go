@@ -117,6 +117,8 @@ func init() {
 		// The whole run.
 		{cause: "the lab could not finish the run", verdicts: columns{failedCheck: Environment}, fits: (*judge).isBroken, says: sayBroken},
 		{cause: "the lab killed the nodes to stop the run", verdicts: columns{failedCheck: Nothing}, fits: (*judge).followsFromHalt},
+		{cause: "an undeclared reply may have been a success", verdicts: columns{failedCheck: Unknown}, fits: (*judge).mayLackSuccesses,
+			says: adding("; however, an undeclared reply may have been a success")},
 		{cause: "the machine was overloaded, and the store was merely slow", verdicts: columns{failedCheck: Unknown}, fits: (*judge).isOnlyLate,
 			says: (*judge).sayOverloaded},
 	}

@@ -119,7 +119,9 @@ func (j *judge) checkExits() Check {
 	if j.Ends == nil {
 		return c
 	}
-	c.Looked = fmt.Sprintf("%s, %s, and the result of each heal", humanize.Count(len(j.Nodes), "node"), j.countExits())
+	if j.Application == nil {
+		c.Looked = fmt.Sprintf("%s, %s, and the result of each heal", humanize.Count(len(j.Nodes), "node"), j.countExits())
+	}
 
 	var reasons []string
 	for _, e := range j.crashes() {

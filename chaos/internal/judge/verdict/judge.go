@@ -92,6 +92,7 @@ func Judge(ctx context.Context, r Record) Result {
 			j.recordExits()
 		}
 		j.checkProcesses()
+		j.askQuestions()
 		j.excuseChecks()
 		j.dropAfterHalt()
 		j.checkEarlyEnd()
@@ -222,13 +223,16 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 }
 
 // checkBroken names the violations of a run that the lab could not finish, and returns its verdict. A panic of nodes that did not form a
-// cluster fails the run. All else is excused, because what has broken the run, such as a client program or a refused system call, may
+// cluster, or that don't fit their description, fails the run. All else is excused, because what has broken the run, such as a client program or a refused system call, may
 // have caused it too.
 func (j *judge) checkBroken(ctx context.Context) Verdict {
 	logs := guarded(PanicsCheck, j.checkLogs)
-	if j.Failed.OfNodes && logs.Verdict == Fail {
+	if (j.Failed.OfNodes || j.Question != nil) && logs.Verdict == Fail {
 		j.violation(PanicsCheck, func() Check { return logs })
 		return Fail
+	}
+	if j.Question != nil && len(j.Faults) == 0 { // the description that has interpreted the history is wrong
+		return Environment
 	}
 
 	checks := []Check{guarded(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, "") })}

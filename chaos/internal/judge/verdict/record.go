@@ -84,7 +84,7 @@ type Record struct {
 
 	// Commands has what the lab has sent as an administrator, and the answers.
 	Commands operator.Record `json:"commands,omitzero"`
-	// Ends has the exits of the nodes. It is nil if the run has not recorded them, as for an application.
+	// Ends has the exits of the nodes and services. It is nil if the run has not recorded them.
 	Ends *exits.Record `json:"exits,omitempty"`
 	// Members has what the store has said about its voters.
 	Members   roster.Record `json:"roster,omitempty"`
@@ -107,6 +107,9 @@ type Record struct {
 
 	// ClientEnds says how often the client program has ended by itself, and how.
 	ClientEnds string `json:"client_ends,omitempty"`
+
+	// Question is nil unless the nodes have given replies whose meaning is not declared.
+	Question *control.Question `json:"question,omitempty"`
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab

@@ -49,6 +49,8 @@ type Result struct {
 
 	LoggedErrors []diagnosis.LoggedError // likewise
 
+	LastLines []string // of the services whose exits are not declared; no file has them
+
 	// Opened has the files that the judge of a failed run has loaded, so that its story needs no second look. It is nil for a result that
 	// was read. Clear it before you keep many results.
 	Opened *record.Run `json:"-"`

@@ -163,7 +163,7 @@ func (r Result) Lines() []string {
 	}
 	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
 	if r.Application != nil {
-		return slices.Concat(r.applicationLines(), []string{checked}, r.excuseLines())
+		return slices.Concat(r.applicationLines(), r.LastLines, []string{checked}, r.excuseLines())
 	}
 
 	c := r.Counts
@@ -181,6 +181,7 @@ func (r Result) Lines() []string {
 		lines = append(lines, "history "+historyOutcome(check))
 	}
 
+	lines = append(lines, r.LastLines...)
 	lines = append(lines, checked)
 	lines = append(lines, r.excuseLines()...)
 	for _, e := range r.Exceptions {

@@ -23,6 +23,8 @@ type Config struct {
 	// Early has exits from before NewLog, which the backend may have missed.
 	Early []containers.Exit
 	Declarations
+	// Services, if set, has the exits of an application, which has no nodes. Otherwise the cluster has all exits.
+	Services containers.ExitRecorder
 	// LastWords finds Exit.Line and Exit.Reports in the log of one process.
 	LastWords func(log string) (line string, reports []string)
 }
@@ -34,6 +36,7 @@ type Log struct {
 
 	turn       chan struct{} // the lock; a wait for a mutex would stop virtual time
 	exits      []Exit
+	services   []Exit
 	early      []containers.Exit // those of Config.Early that the backend may still report
 	causes     []*noted
 	incomplete string
@@ -53,7 +56,9 @@ const askMax = 30 * time.Second
 // NewLog begins to record, when the nodes are ready.
 func NewLog(ctx context.Context, config Config) *Log {
 	source, records := config.Cluster.(containers.ExitRecorder)
-	if !records {
+	if config.Services != nil {
+		source = config.Services
+	} else if !records {
 		source = &prober{cluster: config.Cluster, dead: map[string]bool{}}
 	}
 
@@ -234,7 +239,7 @@ func (l *Log) Record(ctx context.Context) *Record {
 }
 
 func (l *Log) record() *Record {
-	r := &Record{Exits: slices.Clone(l.exits), Declarations: l.config.Declarations, Incomplete: l.incomplete}
+	r := &Record{Exits: slices.Clone(l.exits), Services: slices.Clone(l.services), Declarations: l.config.Declarations, Incomplete: l.incomplete}
 	for _, n := range l.causes {
 		isNeeded := n.Kind != AnyFault || r.Deliberate != nil
 		if n.isMet && isNeeded {
@@ -244,7 +249,7 @@ func (l *Log) record() *Record {
 	return r
 }
 
-// collect takes the new exits from the backend. Services beside the nodes have their own checks.
+// collect takes the new exits from the backend.
 func (l *Log) collect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askMax)
 	defer cancel()
@@ -264,8 +269,9 @@ func (l *Log) collect(ctx context.Context) {
 }
 
 func (l *Log) addExit(seen containers.Exit) {
-	isOfNode := slices.Contains(control.NamesWithDropped(l.config.Cluster), seen.Node)
-	if !isOfNode || seen.At.Before(l.config.Began) {
+	isOfService := l.config.Services != nil || slices.Contains(control.Services(l.config.Cluster), seen.Node)
+	isKnown := isOfService || slices.Contains(control.NamesWithDropped(l.config.Cluster), seen.Node)
+	if !isKnown || seen.At.Before(l.config.Began) {
 		return
 	}
 
@@ -273,7 +279,12 @@ func (l *Log) addExit(seen containers.Exit) {
 	e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
 	e.Function = panics.FunctionOf(e.Line, telling(e, seen.Log))
 	e.Calls = stacks.Go(seen.Stack)
-	l.exits = append(l.exits, e)
+	if isOfService {
+		e.Tail = tailOf(e, seen.Log)
+		l.services = append(l.services, e)
+	} else {
+		l.exits = append(l.exits, e)
+	}
 	l.judged = nil
 
 	for _, n := range l.causes {

@@ -10,8 +10,10 @@ import (
 
 // Record has the exits of a run in their order, and all that can explain them. Its times are on the clock of the history.
 type Record struct {
-	Exits  []Exit  `json:"all,omitempty"`
-	Causes []Cause `json:"causes,omitempty"`
+	Exits []Exit `json:"all,omitempty"`
+	// Services has the exits of an application, or of the services beside the nodes of a cluster.
+	Services []Exit  `json:"services,omitempty"`
+	Causes   []Cause `json:"causes,omitempty"`
 	Declarations
 	Incomplete string `json:"incomplete,omitempty"` // why exits may be missing
 }
@@ -31,6 +33,8 @@ type Exit struct {
 	Function string `json:"function,omitempty"`
 	// Calls are the frames of the program that have led to os.Exit, the innermost first. Only virtual time has them.
 	Calls []stacks.Frame `json:"calls,omitempty"`
+	// Tail has the last lines of a service.
+	Tail []string `json:"tail,omitempty"`
 }
 
 // Cause is something that the lab has done, and at which a correct node may end.

@@ -25,11 +25,15 @@ var (
 			`|` + types(`Connect(ion)?|Disconnect(ed)?|Socket|BrokenPipe|(Host|Network)Unreachable|Unavailable|Cancel(l?ed|lation)|DeadlineExceeded`) +
 			`|` + types(`TimedOut|Timeout(Error|Exception)|(Read|Write|Pool)Timeout`) + `|\bE(CONN[A-Z]+|TIMEDOUT)\b`)
 
-	// ofEnd matches the further errors with which a thread learns that its peer, or its own process, has gone.
-	ofEnd = regexp.MustCompile(
-		words(`EOF|no route|lookup address|gaierror|interrupted|shut(ting )? ?down|(channel|stream) (is |was )?closed|closed (channel|stream)`) +
+	// ofLoss matches the further errors with which a thread learns that its peer has gone.
+	ofLoss = regexp.MustCompile(
+		words(`EOF|no route|lookup address|gaierror|getaddrinfo|no such host|server misbehaving|name resolution`) +
+			`|` + words(`(channel|stream) (is |was )?closed|closed (channel|stream)`) +
 			`|` + types(`EOF|UnexpectedEof|ClosedChannel|ChannelClosed|NoRouteToHost|UnknownHost|UnresolvedAddress|IncompleteRead`) +
-			`|` + types(`Interrupted|KeyboardInterrupt|RejectedExecution`) + `|Elapsed\(\(\)\)|value: (Channel)?Closed\b`)
+			`|Elapsed\(\(\)\)|value: (Channel)?Closed\b`)
+
+	// ofShutdown matches those with which it learns that its own process ends.
+	ofShutdown = regexp.MustCompile(words(`interrupted|shut(ting )? ?down`) + `|` + types(`Interrupted|KeyboardInterrupt|RejectedExecution`))
 
 	// defect matches the errors that are bugs, whichever words their messages contain.
 	defect = regexp.MustCompile(`(?i)assert|NullPointer|out ?of ?bounds|unreachable code|\b(Attribute|Key|Index|Name|Type)Error`)
@@ -40,9 +44,14 @@ var (
 // OfNetwork reports whether a line names an error that a partition or a dead peer causes in a correct program.
 func OfNetwork(line string) bool { return ofNetwork.MatchString(line) }
 
-// isOfPeer reports whether an error looks like that of a lost peer, or of a graceful shutdown.
+// OfLostConnection reports whether an error looks like that of a lost peer, and names no defect.
+func OfLostConnection(text string) bool {
+	return !defect.MatchString(text) && (OfNetwork(text) || ofLoss.MatchString(text))
+}
+
+// isOfPeer also accepts the error of a graceful shutdown.
 func isOfPeer(text string) bool {
-	return !defect.MatchString(text) && (OfNetwork(text) || ofEnd.MatchString(text))
+	return OfLostConnection(text) || ofShutdown.MatchString(text) && !defect.MatchString(text)
 }
 
 // classify sets OfPeer and OfMain. In Python, the exception that has ended the thread decides. Java has checked exceptions, which a thread

@@ -27,7 +27,14 @@ type Report struct {
 var threadName = regexp.MustCompile(`^Exception in thread ("[^"]*"|.*?:) `)
 
 // Find returns all reports of a log, in their order. A group of exceptions has one for each member.
-func Find(log string) (reports []Report) {
+func Find(log string) []Report {
+	if reports := findListed(log); len(reports) > 0 {
+		return reports
+	}
+	return recoveredErrors(log)
+}
+
+func findListed(log string) (reports []Report) {
 	present := sets.Filter(list, func(p phrase) bool { return !p.is(ambiguous) && strings.Contains(log, p.word) })
 	if len(present) == 0 {
 		return nil

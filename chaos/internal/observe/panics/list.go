@@ -46,10 +46,14 @@ func (p phrase) is(t trait) bool { return p.traits&t != 0 }
 // SIGQUIT that the lab sends to a node in a busy loop.
 const Stack = `goroutine \d+ \[running[^\]\n]*\]`
 
+// fatalBugs matches the fatal errors of Go that only a bug causes, unlike a lack of memory.
+const fatalBugs = `(?:concurrent map |all goroutines are asleep|stack overflow|sync: )`
+
 var list = []phrase{
 	row("panic", `panic: |panic serving `, ofGo),
 	row("panic", `"panic":|\bpanic=`, ofGo|isField),
-	row("fatal error: ", `fatal error: `, ofGo),
+	row("fatal error: ", `^fatal error: |fatal error: `+fatalBugs, ofGo),
+	row("", `fatal error: `, ofGo|ambiguous), // as in "non-fatal error: "
 	row("DATA RACE", `WARNING: DATA RACE`, ofGo),
 	row("[running", Stack, ofGo),
 	row("", `(^|\s)(panic|fatal error): `, givesUp|ambiguous),

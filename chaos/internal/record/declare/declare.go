@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -17,10 +18,21 @@ type Missing struct {
 	Value    string   `json:"value,omitempty"`    // in YAML
 	Patterns []string `json:"patterns,omitempty"` // in place of Value; with the present one
 	Failing  []string `json:"failing,omitempty"`  // further patterns, for what has failed a check
+	Items    []string `json:"items,omitempty"`    // of a list, in YAML; in place of Value
 }
 
-// Line returns the field for x-raftlab.
+// UnknownReplies is the only field below http. It has no items if no line settles the replies.
+const UnknownReplies = "unknown"
+
+// Line returns the field for x-raftlab, or nothing.
 func (m Missing) Line() string {
+	if m.Field == UnknownReplies {
+		if len(m.Items) == 0 {
+			return ""
+		}
+		return m.Field + ": " + control.YAMLList(m.Items)
+	}
+
 	patterns := sets.Union(m.Patterns, m.Failing)
 	if len(patterns) > 0 {
 		return exits.Line(m.Field, nil, patterns...)
@@ -39,6 +51,7 @@ func Join(all []Missing, more ...Missing) []Missing {
 			all[i].Why = cmp.Or(all[i].Why, m.Why)
 			all[i].Failing = sets.Union(all[i].Failing, m.Failing)
 			all[i].Patterns = sets.Union(all[i].Patterns, m.Patterns)
+			all[i].Items = sets.Union(all[i].Items, m.Items)
 		}
 	}
 	return all

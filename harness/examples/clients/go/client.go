@@ -99,7 +99,7 @@ func (op *operation) execute(result answer) (err error) {
 	return err
 }
 
-// undeclared returns the error with which the lab stops, because the settings don't say what a reply means.
+// undeclared returns the error that keeps a run from passing, because the settings don't say what a reply means.
 func undeclared(advice string, r reply) error { return fmt.Errorf("undeclared: %s: %v", advice, r) }
 
 // get returns nil for a missing key. Any value goes to the checker, even an empty one.

@@ -1,0 +1,54 @@
+package verdict
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/internal/harness/control"
+)
+
+func withQuestion(r *Record) {
+	r.Question = &control.Question{Why: "status 200 maybe", Unknown: []string{"'put 200 !=OK'"}}
+}
+
+func withExitOfService(r *Record) {
+	exit := exits.Exit{Node: "proxy", At: time.Second, Code: 1, Line: "bye", Tail: []string{"no upstream", "bye"}}
+	if r.Ends == nil {
+		r.Ends = &exits.Record{}
+	}
+	r.Ends.Services = []exits.Exit{exit}
+}
+
+func TestAQuestionComesAfterAViolationAndBeforeAPass(t *testing.T) {
+	for _, ask := range []func(*Record){withQuestion, withExitOfService} {
+		for name, want := range map[string]Verdict{"exit-declared-excused": Unknown, "exit-stop-undeclared-fails": Fail} {
+			got := Judge(t.Context(), savedRecord(t, name, ask))
+			if got.Verdict != want || got.ExitCode != ExitCode(want) || len(got.Undeclared) == 0 {
+				t.Errorf("%s: got %s, which lacks %+v: %s", name, got.Verdict, got.Undeclared, got.Reason)
+			}
+
+			inHunt := got.WithoutQuestions()
+			if (inHunt.Verdict == Fail) != (want == Fail) || inHunt.Verdict == Unknown || len(inHunt.Undeclared) == 0 {
+				t.Errorf("%s: a hunt gets %s, and asks for %+v", name, inHunt.Verdict, inHunt.Undeclared)
+			}
+		}
+	}
+}
+
+func TestTheExitOfAServiceIsShownAndPassesWithThePrintedLine(t *testing.T) {
+	got := Judge(t.Context(), savedRecord(t, "exit-declared-excused", withExitOfService))
+	if shown := strings.Join(got.Lines(), "\n"); !strings.Contains(shown, "| no upstream") {
+		t.Errorf("the last lines are missing in:\n%s", shown)
+	}
+
+	declared := savedRecord(t, "exit-declared-excused", func(r *Record) {
+		withExitOfService(r)
+		r.Ends.Deliberate = regexp.MustCompile(strings.Join(got.Undeclared[0].Patterns, "|"))
+	})
+	if again := Judge(t.Context(), declared); again.Verdict != Pass {
+		t.Errorf("with %s, got %s: %s", got.Undeclared[0].Line(), again.Verdict, again.Reason)
+	}
+}

@@ -1,0 +1,39 @@
+package panics
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// runtimeError matches the messages with which Go reports a bug (runtime/error.go, panic.go, chan.go, and package sync), whoever has recovered
+// and logged them. "runtime error: " alone is no such message, because other languages and UBSan use these words too.
+var runtimeError = regexp.MustCompile(`(?:runtime error: (?:invalid memory address|index out of range|slice bounds out of range|` +
+	`integer divide by zero|negative shift amount|make(?:slice|chan): |growslice: |cannot convert slice|comparing uncomparable|` +
+	`range function )|hash of unhashable type|panic: runtime error|interface conversion: \S|assignment to entry in nil map|` +
+	`(?:send on|close of) (?:closed|nil) channel|sync: (?:negative WaitGroup|WaitGroup (?:is reused|misuse))|panic: sync: |` +
+	`fatal error: ` + fatalBugs + `|WARNING: DATA RACE).*`)
+
+// runtimeWords has a part of each alternative, because package regexp is too slow for each line of a log.
+var runtimeWords = []string{"runtime error", "unhashable", "interface conversion", "nil map", " channel", "sync: ", "fatal error: ", "DATA RACE"}
+
+// RuntimeError returns the message of the Go runtime error in a line, or an empty string. A call of panic with an error is none.
+func RuntimeError(line string) string {
+	if !slices.ContainsFunc(runtimeWords, func(word string) bool { return strings.Contains(line, word) }) {
+		return ""
+	}
+	return runtimeError.FindString(line)
+}
+
+// recoveredErrors returns a report for each runtime error. Find needs them for a framework that prints neither "panic: " nor Go's own stack.
+func recoveredErrors(log string) (reports []Report) {
+	offset := 0
+	for line := range strings.Lines(log) {
+		text := strings.TrimRight(line, "\r\n")
+		if message := RuntimeError(text); message != "" {
+			reports = append(reports, Report{First: text, Text: text, Message: message, Offset: offset, OfGo: true})
+		}
+		offset += len(line)
+	}
+	return reports
+}
