@@ -394,9 +394,9 @@ func TestADryRunNamesTheCommandThatRunsTheSchedule(t *testing.T) {
 	if err := os.WriteFile(schedule, []byte("seed 4\nat 1s crash n1 for 2s\nend 5s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	first := invoke(t, nil, "run", "--schedule", schedule, "--dry-run", "--out", "some where", "--binary", "/bin/raftd", "--rate", "50")
+	first := invoke(t, nil, "run", "--schedule", schedule, "--dry-run", "--out", "some where", "--binary", "/bin/sh", "--rate", "50")
 	command, ok := strings.CutPrefix(strings.SplitN(first.stdout, "\n", 2)[0], "# ")
-	want := "raftlab run --schedule '" + schedule + "' --seed 4 --rate 50 --backend process --binary /bin/raftd --out 'some where'"
+	want := "raftlab run --schedule '" + schedule + "' --seed 4 --rate 50 --backend process --binary /bin/sh --out 'some where'"
 	if !ok || command != want {
 		t.Fatalf("the dry run printed the command\n%s\nwant\n%s\n%s", command, want, first.stderr)
 	}
