@@ -219,6 +219,10 @@ func TestAContenderOfAnotherProgramCountsWhateverItsValueIs(t *testing.T) {
 func TestAHolderLearnsBeforeItsNextRenewalThatItWasRemoved(t *testing.T) {
 	t.Parallel()
 	c, ctx := connect(t, sharedNode(t)), within(t)
+	breaker := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		r.Header.Set("Raft-Lock", "false")
+		node.ServeHTTP(w, r)
+	})
 	for name, remove := range map[string]func(key string) client.Op{
 		"deleted":     func(key string) client.Op { return client.OpDelete(key) },
 		"overwritten": func(key string) client.Op { return client.OpPut(key, client.Value{Data: []byte("free")}) },
@@ -227,7 +231,7 @@ func TestAHolderLearnsBeforeItsNextRenewalThatItWasRemoved(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Txn(ctx, client.Txn{Then: []client.Op{remove(queueOf(t, name)[0].Key)}}); err != nil {
+		if _, err := breaker.Txn(ctx, client.Txn{Then: []client.Op{remove(queueOf(t, name)[0].Key)}}); err != nil {
 			t.Fatal(err)
 		}
 

@@ -185,9 +185,9 @@ func TestAWaiterWhoseKeyIsGoneQueuesAgain(t *testing.T) {
 	_ = lease.Release(ctx)
 }
 
-func TestAHolderWhoseKeyWasWrittenBackIsFencedOff(t *testing.T) {
+func TestAJobThatWritesATreeBackCannotFreeItsLocks(t *testing.T) {
 	c, ctx := connect(t, sharedNode(t)), within(t)
-	former, err := c.Lock(ctx, "rewritten", time.Minute)
+	holder, err := c.Lock(ctx, "rewritten", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,15 +195,19 @@ func TestAHolderWhoseKeyWasWrittenBackIsFencedOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transact(t, c, client.OpPut(entries[0].Key, entries[0].Value))
 
-	_, err = c.TryLock(ctx, "rewritten", time.Minute)
-	if err != nil {
-		t.Fatal(err)
+	_, errPut := c.Put(ctx, entries[0].Key, entries[0].Value)
+	_, errTxn := c.Txn(ctx, client.Txn{Then: []client.Op{client.OpPut(entries[0].Key, entries[0].Value)}})
+	for _, err := range []error{errPut, errTxn} {
+		refusal, ok := errors.AsType[*client.Error](err)
+		if !ok || refusal.Code != "key_is_lock" || client.OutcomeOf(err) != client.Failed {
+			t.Errorf("a write over the holder's key gave the error %v, want key_is_lock", err)
+		}
 	}
-	_, err = c.Txn(ctx, client.Txn{If: []client.Check{former.Check()}})
-	if !errors.Is(err, client.ErrCondition) {
-		t.Errorf("the check of the former holder gave the error %v, want ErrCondition", err)
+
+	_, err = c.Txn(ctx, client.Txn{If: []client.Check{holder.Check()}})
+	if err != nil {
+		t.Errorf("the check of the holder gave the error %v", err)
 	}
 }
 
