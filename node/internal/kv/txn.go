@@ -320,6 +320,12 @@ func prepareTxn(e raft.Entry) (write, error) {
 
 // fingerprint is fingerprintOf for a transaction. The head keeps the inputs of the two apart.
 func (t *Txn) fingerprint() fingerprint {
-	sum := sha256.Sum256(t.appendBody(t.head()))
+	const aboutPerStep = 64 // besides its key and value
+	var sizeHint int
+	for i := range t.Then {
+		sizeHint += aboutPerStep + len(t.Then[i].Key) + len(t.Then[i].Value)
+	}
+
+	sum := sha256.Sum256(t.appendBody(slices.Grow(t.head(), sizeHint)))
 	return fingerprint(sum[:len(fingerprint{})])
 }
