@@ -135,6 +135,8 @@ func (s situation) problemOf(reply *http.Response, body []byte) string {
 		return ""
 	case status == http.StatusOK:
 		return unless(isStream || reply.Header.Get("Raft-Index") != "", "lacks the header Raft-Index")
+	case status == http.StatusMultiStatus:
+		return unless(s.URL.Path == batchPath, notAllowed)
 	case status == http.StatusNoContent:
 		return unless(isStream && s.Header.Get("Raft-Watch") != "", notAllowed)
 	case status == http.StatusNotModified:

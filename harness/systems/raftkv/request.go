@@ -201,6 +201,10 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 	}
 
 	r.check(resp, a.body)
+	err = a.unwrapBatch()
+	if err != nil {
+		return a, err
+	}
 
 	code := a.code()
 	isAnswer := resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusNotModified || slices.Contains(answeringErrors, code)

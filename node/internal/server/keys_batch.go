@@ -40,23 +40,23 @@ func (s *Server) serveBatch(x *exchange) *failure {
 
 	reply := putbatch.Reply{Results: make([]putbatch.Result, len(puts))}
 	status := http.StatusOK
-	var highest uint64
+	var latest int // the write with the highest index, whose position the reply tells
 	for i, r := range replies {
-		index, _ := strconv.ParseUint(r.header.Get("Raft-Index"), 10, 64) // zero if the write has not reached the log
-		highest = max(highest, index)
 		reply.Results[i] = putbatch.Result{Status: r.status, Error: r.failure}
 		if r.status == http.StatusOK {
-			reply.Results[i].Version = index
+			reply.Results[i].Version = r.index
 		} else {
 			status = http.StatusMultiStatus
 		}
+		if r.index > replies[latest].index {
+			latest = i
+		}
 	}
 
-	if highest > 0 {
-		x.setHeader("Raft-Index", strconv.FormatUint(highest, 10))
-	}
-	if leader := s.node.Status().LeaderAddress; leader != "" {
-		x.setHeader("Raft-Leader", leader)
+	for _, name := range []string{"Raft-Index", "Raft-Term", "Raft-Leader", "Raft-Served-By", "Raft-Forwarded-By"} {
+		if values := replies[latest].header[name]; values != nil {
+			x.Header()[name] = values
+		}
 	}
 	s.json(x, status, reply)
 	return nil
@@ -119,6 +119,7 @@ func (s *Server) servePut(whole *exchange, p parameters, put *putbatch.Put, repl
 	x := &exchange{ResponseWriter: reply, r: r, id: whole.id, route: "none", rights: whole.rights, conn: whole.conn}
 	defer s.finish(x, time.Now())
 	s.system.ServeHTTP(x, r)
+	reply.index, _ = strconv.ParseUint(reply.header.Get("Raft-Index"), 10, 64)
 	x.writes = false // the client has no reply yet; see writeDeadline
 }
 
@@ -126,6 +127,7 @@ func (s *Server) servePut(whole *exchange, p parameters, put *putbatch.Put, repl
 type batchedReply struct {
 	header  http.Header
 	status  int
+	index   uint64 // zero if the write has not reached the log
 	failure []byte // the body of an error
 }
 
