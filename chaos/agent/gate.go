@@ -24,13 +24,10 @@ import (
 // begins as `agent gate`, which needs no privileges. It hands its namespace to the guard and to the tap over their Unix sockets, waits until
 // they have installed their rules there, and then becomes the container's own program.
 
-// The sockets are variables for the tests.
-var (
+const (
 	guardSocket = containers.GateDir + "/guard"
 	tapSocket   = containers.GateDir + "/tap"
-)
 
-const (
 	gateTimeout = 2 * time.Minute
 	admitted    = "admitted"
 )

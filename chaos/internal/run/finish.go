@@ -22,9 +22,10 @@ import (
 	"raftlab/internal/virtual/machine"
 )
 
-// isInterrupted reports whether the run was ended from outside, and not by a backend that cannot continue.
+// isInterrupted reports whether the run was ended from outside, and not by a backend that cannot continue or has blocked a connection.
 func isInterrupted(ctx context.Context) bool {
-	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), machine.ErrAborted)
+	cause := context.Cause(ctx)
+	return cause != nil && !errors.Is(cause, machine.ErrAborted) && !errors.Is(cause, control.ErrOption)
 }
 
 // finish stops the load and the monitor, closes the cluster, and completes the record, even if the run was interrupted. The parameter

@@ -4,6 +4,7 @@ package rules
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -196,6 +197,9 @@ func ReadBlocked(conn *nftables.Conn) (all []netip.AddrPort, err error) {
 	tables, err := findTables(conn, guardTable)
 	if err != nil {
 		return nil, err
+	}
+	if len(tables) == 0 {
+		return nil, errors.New("a service with NET_ADMIN has removed the lab's packet filter")
 	}
 
 	for _, table := range tables {
