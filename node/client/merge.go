@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json/v2"
+	"math"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -24,7 +25,7 @@ const (
 	partsMax = 128
 	// partBytesMax is the size of a value from which merging gains nothing, because JSON costs more than a request of its own.
 	partBytesMax = 4 << 10
-	// patienceMin keeps a call with a very short deadline from ending the attempts of others.
+	// patienceMin is the patience below which an attempt has no time to wait for others.
 	patienceMin = 100 * time.Millisecond
 	// mergePause is how long attempts go alone after a node has refused a merged request, as one before 0.4.0 does with writes.
 	mergePause = time.Second
@@ -40,14 +41,22 @@ type merger struct {
 	pausedAt atomic.Pointer[time.Time]
 
 	mu   sync.Mutex
-	open *merged // takes further parts; may be nil
+	open map[peers]*merged // take further parts
+}
+
+// peers are the attempts that may share a request: those at one node, whose patience differs by less than a fifth. The request has the
+// longest patience among them, so a short deadline ends no other attempt, and still leaves its call time for another node.
+type peers struct{ node, patienceClass int }
+
+func peersOf(node int, patience time.Duration) peers {
+	return peers{node, int(4 * math.Log2(float64(patience)))}
 }
 
 // merged is a request with the attempts of several calls.
 type merged struct {
-	node    int
+	peers
 	cancel  context.CancelFunc // for the last call that gives up
-	waiting atomic.Int32
+	waiting int                // calls; guarded by merger.mu
 
 	// merger.mu guards these fields while the request is open.
 	body     []byte
@@ -103,36 +112,37 @@ func (g *merger) attempt(ctx context.Context, c *Client, node int, w *call, pati
 func (g *merger) join(c *Client, node int, part []byte, patience time.Duration) (m *merged, place int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	m = g.open
-	if m == nil || m.node != node || m.parts == partsMax || len(m.body)+len(part)+len("]}") >= linkBytesPerSecond {
+	alike := peersOf(node, patience)
+	m = g.open[alike]
+	if m == nil || m.parts == partsMax || len(m.body)+len(part)+len("]}") >= linkBytesPerSecond {
 		ctx, cancel := context.WithCancel(context.Background())
-		m = &merged{node: node, cancel: cancel, body: []byte(`{"` + g.list + `":[`), patience: patience, done: make(chan struct{})}
-		g.open = m
+		m = &merged{peers: alike, cancel: cancel, body: []byte(`{"` + g.list + `":[`), done: make(chan struct{})}
+		g.open[alike] = m
 		go g.send(ctx, c, m)
 	}
 
 	m.body = append(append(m.body, part...), ',')
-	m.patience = min(m.patience, patience)
-	m.waiting.Add(1)
+	m.patience = max(m.patience, patience)
+	m.waiting++
 	m.parts++
 	return m, m.parts - 1
 }
 
 // leave ends a request after its last call has given up.
 func (g *merger) leave(m *merged) {
-	if m.waiting.Add(-1) == 0 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	m.waiting--
+	if m.waiting == 0 {
 		g.seal(m)
-	}
-	if m.waiting.Load() == 0 { // no call has joined meanwhile
 		m.cancel()
 	}
 }
 
+// seal lets no further part join a request. The caller must hold the lock.
 func (g *merger) seal(m *merged) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.open == m {
-		g.open = nil
+	if g.open[m.peers] == m {
+		delete(g.open, m.peers)
 	}
 }
 
@@ -144,7 +154,9 @@ func (g *merger) send(ctx context.Context, c *Client, m *merged) {
 		defer func() { <-g.turns }()
 	case <-time.After(turnWaitMax):
 	}
+	g.mu.Lock()
 	g.seal(m)
+	g.mu.Unlock()
 
 	w := &call{method: http.MethodPost, path: g.path, body: append(m.body[:len(m.body)-len(",")], "]}"...), contentType: "application/json"}
 	var a *answer
@@ -168,7 +180,7 @@ func (g *merger) send(ctx context.Context, c *Client, m *merged) {
 // newReads merges calls of Get into a transaction, which is as linearizable as they are: it is sent after each of them has begun.
 func newReads() *merger {
 	encode := func(w *call) any { return txnFields{Get: &w.storeKey} }
-	return &merger{path: "/v1/txn", list: "then", encode: encode, split: splitReads, turns: make(chan struct{}, turnsMax)}
+	return &merger{path: "/v1/txn", list: "then", encode: encode, split: splitReads, turns: make(chan struct{}, turnsMax), open: map[peers]*merged{}}
 }
 
 var keyNotFound = []byte(`{"error":"key_not_found","message":"no such key"}`)
@@ -197,7 +209,7 @@ func splitReads(whole *answer) (answers []answer, paidOff bool) {
 
 // newPuts merges calls of Put into POST /v1/batch.
 func newPuts() *merger {
-	return &merger{path: "/v1/batch", list: "puts", encode: encodePut, split: splitPuts, turns: make(chan struct{}, turnsMax)}
+	return &merger{path: "/v1/batch", list: "puts", encode: encodePut, split: splitPuts, turns: make(chan struct{}, turnsMax), open: map[peers]*merged{}}
 }
 
 func encodePut(w *call) any {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -147,6 +148,33 @@ func TestOnlyANodeCanSayThatAMergedPutHadNoEffect(t *testing.T) {
 			t.Errorf("after a batch that %q has refused, Put says %q; want the outcome %v", servedBy, err, want)
 		}
 	}
+}
+
+func TestAShortDeadlineEndsNoAttemptOfAnotherCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int32
+		slow := onlyCalls(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			attempts.Add(int32(strings.Count(r.URL.Path+string(body), "patient")))
+			time.Sleep(time.Second) // of virtual time
+			answerAs(w, r.Host)
+			results := strings.Repeat(`,{"existed":true,"version":1}`, strings.Count(string(body), `"get"`))
+			fmt.Fprintf(w, `{"results":[%s]}`, strings.TrimPrefix(results, ","))
+		})
+		c, _ := listing(t, client.Config{}, slow, slow)
+		for range 2 { // turnsMax
+			go c.Get(t.Context(), "busy")
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		hurried, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		go c.Get(hurried, "hurried")
+		_, err := c.Get(within(t), "patient")
+		if err != nil || attempts.Load() != 1 {
+			t.Errorf("the patient call has returned %v after %d attempts, want success after one", err, attempts.Load())
+		}
+	})
 }
 
 func TestAThousandGoroutinesReuseTheirConnections(t *testing.T) {
