@@ -266,7 +266,14 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 
 	c.silent[node].Store(nil)
 	silence.Stop()
-	return nil, s.read(bufio.NewReader(impatientReader{body, silence, s.progress + max(s.progress, c.config.Attempt)}))
+	limit := s.progress + max(s.progress, c.config.Attempt)
+	m, isShared := reply.Body.(*member)
+	if isShared {
+		defer m.afterSilence(limit, func() { cancel(errSilent) }).Stop()
+	} else {
+		body = impatientReader{body, silence, limit}
+	}
+	return nil, s.read(bufio.NewReader(body))
 }
 
 // watchLine is a line of GET /v1/watch.

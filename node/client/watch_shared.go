@@ -16,7 +16,7 @@ import (
 )
 
 // The watches of a client at one address share a stream; package sharedwatch describes it. Each watch reads its own bytes as if they came
-// from a connection of its own, so it keeps its own cursor, and notices silence and resumes by itself.
+// from a connection of its own, so it keeps its own cursor, and resumes by itself.
 
 const (
 	// backlogMax is how many bytes of a watch may wait for its loop. The stream waits for no watch, so one with more moves to a connection of
@@ -56,9 +56,15 @@ type member struct {
 	number  uint64
 	arrived sync.Cond
 
-	from    *bufio.Reader // the only stream that counts, because a proxy may have repeated the request at another node
+	from    *inflow // the only stream that counts, because a proxy may have repeated the request at another node
 	backlog bytes.Buffer
 	err     error // follows the backlog
+}
+
+// inflow is one stream of a share. shares.mu guards its fields.
+type inflow struct {
+	movedAt time.Time            // when its last frame arrived
+	strays  map[uint64]time.Time // watches without a member, and when each was last told to end
 }
 
 func (all *shares) join(c *Client, node int) *member {
@@ -154,9 +160,32 @@ func (m *member) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+// afterSilence calls `silent` once the stream of the member has sent nothing for the time `limit`. The frames of other watches count too,
+// because on a slow link this one can wait much longer for its turn.
+func (m *member) afterSilence(limit time.Duration, silent func()) (timer *time.Timer) {
+	m.arrived.L.Lock()
+	defer m.arrived.L.Unlock()
+	limit += m.stagger()
+	timer = time.AfterFunc(limit, func() {
+		m.arrived.L.Lock()
+		defer m.arrived.L.Unlock()
+		switch {
+		case m.err != nil:
+		case m.from != nil && time.Since(m.from.movedAt) < limit:
+			timer.Reset(limit - time.Since(m.from.movedAt))
+		default:
+			silent()
+		}
+	})
+	return timer
+}
+
+// stagger is for a simulation, in which Go would order the watches of a failed stream at random.
+func (m *member) stagger() time.Duration { return time.Duration(m.number % 1000) }
+
 func (m *member) Close() error {
 	m.leave(errLeft)
-	time.Sleep(time.Duration(m.number % 1000)) // in a simulation, Go would order the watches of a broken stream at random
+	time.Sleep(m.stagger())
 	return nil
 }
 
@@ -201,15 +230,15 @@ func (s *share) retire() {
 func (s *share) distribute(reply *http.Response) {
 	defer func() { _ = reply.Body.Close() }()
 	body, err := decoded(reply)
-	from := bufio.NewReaderSize(body, 16<<10)
-	strays := map[uint64]time.Time{} // watches without a member, and when each was last told to end
+	frames := bufio.NewReaderSize(body, 16<<10)
+	from := &inflow{strays: map[uint64]time.Time{}}
 
 	var number uint64
 	var content []byte
 	for err == nil {
-		number, content, err = sharedwatch.ReadFrame(from, content)
+		number, content, err = sharedwatch.ReadFrame(frames, content)
 		if err == nil {
-			s.pass(from, number, content, strays)
+			s.pass(from, number, content)
 		}
 	}
 
@@ -226,9 +255,11 @@ func (s *share) distribute(reply *http.Response) {
 	}
 }
 
-func (s *share) pass(from *bufio.Reader, number uint64, content []byte, strays map[uint64]time.Time) {
+func (s *share) pass(from *inflow, number uint64, content []byte) {
 	s.client.shares.mu.Lock()
 	defer s.client.shares.mu.Unlock()
+	from.movedAt = time.Now()
+	strays := from.strays
 	m := s.members[number]
 	isStray := m == nil || m.from != nil && m.from != from
 

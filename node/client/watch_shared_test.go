@@ -15,9 +15,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/node/client"
+	"raftlab/node/internal/sharedwatch"
 )
 
 // wires are the connections of a client.
@@ -159,6 +161,53 @@ func TestEachWatchOfABrokenStreamResumesAtItsOwnCursor(t *testing.T) {
 	ahead.want("2")
 	behind.want("1")
 	behind.want("2")
+}
+
+func TestAWatchWaitsForItsTurnUntilTheWholeStreamIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const busyFor = 20 * time.Second // of virtual time; the client allows 4 s of silence
+		joined := make(chan struct{}, 1)
+		c, _ := listing(t, client.Config{}, onlyCalls(func(w http.ResponseWriter, r *http.Request) {
+			answerAs(w, r.Host)
+			if r.URL.Query().Get("key") != "busy" {
+				w.WriteHeader(http.StatusNoContent)
+				joined <- struct{}{}
+				return
+			}
+
+			send := func(number int) {
+				const line = `{"type":"progress"}` + "\n"
+				fmt.Fprintf(w, "%d %d\n%s", number, len(line), line)
+				w.(http.Flusher).Flush()
+			}
+			w.Header().Set("Content-Type", sharedwatch.ContentType)
+			send(1)
+			<-joined
+			send(2)
+			for range busyFor / time.Second {
+				time.Sleep(time.Second)
+				send(1)
+			}
+			<-r.Context().Done()
+		}))
+
+		next, stop := iter.Pull2(c.WatchWith(within(t), client.WatchOptions{Key: "busy"}))
+		defer stop()
+		next()
+
+		began := time.Now()
+		for event, err := range c.WatchWith(within(t), client.WatchOptions{Key: "queued"}) {
+			if err != nil {
+				t.Fatalf("the watch has not noticed the silence: %v", err)
+			}
+			if event.Down != nil {
+				break
+			}
+		}
+		if lasted := time.Since(began); lasted < busyFor {
+			t.Errorf("the watch has given up after %v, while its stream moved", lasted)
+		}
+	})
 }
 
 // openWatches returns the sum of the metric raftd_watches.
