@@ -3,8 +3,9 @@ package linearizability
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
-	"slices"
+	"reflect"
 
 	"github.com/anishathalye/porcupine"
 
@@ -60,7 +61,12 @@ func (p part) solve(ctx context.Context, options Options) (d decision) {
 	for i := range p.ops {
 		plain.Operations[i].Optional = isOptional(&p.ops[i])
 	}
-	r, err := p.turn.search(ctx, hinted(plain, p.ops, p.hints), options)
+	hinted := plain.With(p.hints, p.ops)
+	var r search.Result
+	err := p.turn.search(ctx, len(p.ops), options, func(mayProceed func(steps, bytes int64) error) search.Verdict {
+		r = search.Solve(hinted, func(steps, bytes int64) bool { return mayProceed(steps, bytes) == nil })
+		return r.Verdict
+	})
 	switch {
 	case err != nil:
 		d = undecided(err)
@@ -107,24 +113,33 @@ func problemOf(ctx context.Context, model porcupine.Model, ops []porcupine.Opera
 	}
 
 	if model.Equal == nil {
-		p.Equal = func(a, b any) bool { return a == b }
+		p.Equal = equalByDefault
 	}
 	if model.Equal == nil && model.Hash == nil {
-		seed := maphash.MakeSeed()
-		p.Hash = func(state any) uint64 { return maphash.Comparable(seed, state) }
+		p.Hash = hashByDefault
 	}
 	return p
 }
 
-// hinted returns a copy of a problem with the hints applied.
-func hinted(p search.Problem, ops []porcupine.Operation, hints []Hint) search.Problem {
-	if len(hints) > 0 {
-		p.Operations = slices.Clone(p.Operations)
+// equalByDefault is the Equal of a model that has none.
+func equalByDefault(a, b any) bool {
+	defer func() {
+		if recover() != nil {
+			panic(fmt.Sprintf("two states must be compared, but == cannot compare the type %T; set Equal in the model", a))
+		}
+	}()
+	return a == b
+}
+
+var hashSeed = maphash.MakeSeed()
+
+// hashByDefault agrees with equalByDefault. It returns zero for a state that == cannot compare, which is no error until two of them meet.
+func hashByDefault(state any) uint64 {
+	if state == nil || !reflect.TypeOf(state).Comparable() {
+		return 0
 	}
-	for _, hint := range hints {
-		hint(&p, ops)
-	}
-	return p
+	defer func() { _ = recover() }() // a field may be an interface that holds a map
+	return maphash.Comparable(hashSeed, state)
 }
 
 // The budget of steps in the first round.
@@ -136,9 +151,13 @@ const (
 // errNoRoom ends a search that must free its memory until its next turn.
 var errNoRoom = errors.New("the waiting room is full")
 
-// search solves a problem, and ends the turn whenever it has used up the steps of a round. It returns an error unless it has a verdict.
-func (t *turn) search(ctx context.Context, p search.Problem, options Options) (search.Result, error) {
-	budget := firstSteps + firstStepsPerOperation*int64(len(p.Operations))
+// solver is a search that asks for permission every few hundred steps, and stops at an error.
+type solver func(mayProceed func(steps, bytes int64) error) search.Verdict
+
+// search runs a solver on a number of operations, and ends the turn whenever it has used up the steps of a round. After an error, the
+// verdict of the solver does not count.
+func (t *turn) search(ctx context.Context, operations int, options Options, solve solver) error {
+	budget := firstSteps + firstStepsPerOperation*int64(operations)
 	var growth memory.Growth
 	asked := 0
 	mayProceed := func(steps, bytes int64) error {
@@ -169,19 +188,19 @@ func (t *turn) search(ctx context.Context, p search.Problem, options Options) (s
 
 	for {
 		var err error
-		r := search.Solve(p, func(steps, bytes int64) bool {
+		verdict := solve(func(steps, bytes int64) error {
 			err = mayProceed(steps, bytes)
-			return err == nil
+			return err
 		})
 		switch {
-		case r.Verdict == search.Fail && ctx.Err() != nil: // the model may have refused a step for this reason
-			return r, context.Cause(ctx)
-		case r.Verdict != search.Undecided:
-			return r, nil
+		case verdict == search.Fail && ctx.Err() != nil: // the model may have refused a step for this reason
+			return context.Cause(ctx)
+		case verdict != search.Undecided:
+			return nil
 		case err != errNoRoom:
-			return r, err
+			return err
 		case !t.wait(0):
-			return r, errOtherFailed
+			return errOtherFailed
 		}
 	}
 }

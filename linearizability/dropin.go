@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"slices"
+	"runtime/debug"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
+	"raftlab/linearizability/internal/race"
 	"raftlab/linearizability/internal/search"
 )
 
@@ -19,7 +20,8 @@ type Hint = search.Hint
 
 // ReadOnly marks the operations that change no state in which the model accepts them, such as a get or a refused cas. A write that only
 // happens to store the current value is not read-only. CheckModel does not ask about an operation of unknown outcome, since no output
-// shows that it was refused. The search panics if it sees a marked operation change the state.
+// shows that it was refused. If a marked operation is seen to change the state, CheckModel gives no verdict, and CheckPorcupine
+// ignores the marks.
 func ReadOnly(is func(input, output any) bool) Hint {
 	return func(p *search.Problem, history []porcupine.Operation) {
 		ops := p.Operations
@@ -44,8 +46,11 @@ func ReadOnly(is func(input, output any) bool) Hint {
 //
 //	result, info := linearizability.CheckPorcupine(model, history, time.Minute)
 //
-// For Illegal, porcupine.Visualize draws `info`: a partition that is not linearizable, with the order that gets furthest. For other results,
-// `info` is empty. The result is Unknown after the timeout, unless that is zero, or if the machine runs out of memory.
+// Porcupine's own order of search takes turns with faster ones, so the model gets at most three times the calls that porcupine would make.
+// porcupine.Visualize draws `info`: each partition with its linearization, or with the orders that got furthest. Once a partition is
+// Illegal, hard ones stay undecided. The result is Unknown after the timeout, unless that is zero, or if the machine runs out of memory.
+//
+// If the model panics at a call that porcupine would make too, CheckPorcupine panics in the goroutine of its caller.
 func CheckPorcupine[E porcupine.Operation | porcupine.Event](model porcupine.Model, history []E, timeout time.Duration, hints ...Hint) (porcupine.CheckResult, porcupine.LinearizationInfo) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -54,31 +59,28 @@ func CheckPorcupine[E porcupine.Operation | porcupine.Event](model porcupine.Mod
 	}
 
 	parts := partitions(model, history)
-	results := make([]search.Result, len(parts))
+	results := make([]race.Result, len(parts))
 	options := Options{KeyTimeout: math.MaxInt64, MemoryBytes: math.MaxInt64, Parallel: runtime.GOMAXPROCS(0)}
 	inRounds(ctx, options, "partition", len(parts), func(_ context.Context, i int, t *turn) Verdict {
-		if ctx.Err() != nil {
-			return Undecided
+		results[i] = t.race(ctx, model, parts[i], hints, options)
+		if results[i].Verdict == search.Fail || results[i].Panic != nil {
+			return Fail
 		}
-		results[i] = t.searchPlain(ctx, model, parts[i], hints, options)
-		if results[i].Verdict != search.Fail {
-			results[i].Order = nil
-			return Undecided // only a FAIL matters for the rounds
-		}
-		cancel()
-		return Fail
+		return Undecided // only a FAIL matters for the rounds
 	})
 
-	first := func(v search.Verdict) int {
-		return slices.IndexFunc(results, func(r search.Result) bool { return r.Verdict == v })
+	result := porcupine.Ok
+	for _, r := range results {
+		switch {
+		case r.Panic != nil:
+			panic(fmt.Errorf("linearizability: the model panicked: %w", r.Panic))
+		case r.Verdict == search.Fail:
+			result = porcupine.Illegal
+		case r.Verdict == search.Undecided && result == porcupine.Ok:
+			result = porcupine.Unknown
+		}
 	}
-	switch failed := first(search.Fail); {
-	case failed >= 0:
-		return porcupine.Illegal, infoOf(parts[failed], results[failed].Order)
-	case first(search.Undecided) >= 0:
-		return porcupine.Unknown, porcupine.LinearizationInfo{}
-	}
-	return porcupine.Ok, porcupine.LinearizationInfo{}
+	return result, infoOf(parts, results)
 }
 
 // partitions splits a history as its model says.
@@ -125,89 +127,46 @@ func operationsOf(events []porcupine.Event) []porcupine.Operation {
 	return ops
 }
 
-// searchPlain decides a partition in which, as in porcupine, every operation must take effect.
-//
-// Users of porcupine let an operation of unknown outcome return at the end of the history, and have the model accept it in any state. The
-// search is much faster if such operations are optional. That can only add orders, so a FAIL stands. So does a PASS, if the model accepts the
-// unused operations at the end of the order. Otherwise they were not of this kind, and the search starts over.
-func (t *turn) searchPlain(ctx context.Context, model porcupine.Model, ops []porcupine.Operation, hints []Hint, options Options) search.Result {
-	if slices.ContainsFunc(ops, func(op porcupine.Operation) bool { return op.Return < op.Call }) {
-		return search.Result{Verdict: search.Fail} // as in porcupine: it has no time at which it can take effect
-	}
+// race decides a partition in which, as in porcupine, every operation must take effect.
+func (t *turn) race(ctx context.Context, model porcupine.Model, ops []porcupine.Operation, hints []Hint, options Options) (r race.Result) {
+	defer func() {
+		value := recover() // of Init; the race catches all others
+		if value != nil {
+			r.Panic = fmt.Errorf("%v\n\n%s", value, debug.Stack())
+		}
+	}()
 
-	plain := problemOf(ctx, model, ops)
-	step := plain.Step
-	plain.Step = func(state any, op int) (bool, any) {
-		if ctx.Err() != nil { // the search itself looks only every few hundred steps, and a model may be slow
-			return false, state
+	err := t.search(ctx, len(ops), options, func(mayProceed func(steps, bytes int64) error) search.Verdict {
+		p := problemOf(ctx, model, ops)
+		step := p.Step
+		p.Step = func(state any, op int) (bool, any) {
+			if ctx.Err() != nil { // the race itself looks only every few hundred steps, and a model may be slow
+				return false, state
+			}
+			ok, next := step(state, op)
+			return ok && ctx.Err() == nil, next // a model that was interrupted may return anything
 		}
-		return step(state, op)
+		r = race.Solve(race.Job{History: ops, Problem: p, Init: model.Init, Hints: hints}, mayProceed)
+		return r.Verdict
+	})
+	if err != nil {
+		r.Verdict = search.Undecided
 	}
-	exact := hinted(plain, ops, hints)
-
-	for _, p := range []search.Problem{withOptionalEnd(exact), exact} {
-		r, err := t.search(ctx, p, options)
-		if err != nil {
-			return search.Result{}
-		}
-		if r.Verdict == search.Fail || plain.Accepts(completed(r.Order, len(ops))) {
-			return r
-		}
-	}
-	if ctx.Err() == nil {
-		panic("linearizability: " + errReplay.Error())
-	}
-	return search.Result{}
+	return r
 }
 
-// withOptionalEnd makes the writes optional that return after the last call, if the model accepts them in its initial state.
-func withOptionalEnd(p search.Problem) search.Problem {
-	lastCall := dawn
-	for _, op := range p.Operations {
-		lastCall = max(lastCall, op.Call)
-	}
-
-	p.Operations = slices.Clone(p.Operations)
-	for i, op := range p.Operations {
-		if op.Return >= lastCall && op.Kind != search.Read {
-			p.Operations[i].Optional = acceptsAtFirst(p, i)
-		}
-	}
-	return p
-}
-
-// acceptsAtFirst reports whether the model accepts an operation in its initial state. No order may lead there, so the model may panic.
-func acceptsAtFirst(p search.Problem, op int) (ok bool) {
-	defer func() { _ = recover() }()
-	ok, _ = p.Step(p.Init, op)
-	return ok
-}
-
-// completed appends those of n operations that an order lacks.
-func completed(order []int, n int) []int {
-	has := make([]bool, n)
-	for _, op := range order {
-		has[op] = true
-	}
-	for op := range n {
-		if !has[op] {
-			order = append(order, op)
-		}
-	}
-	return order
-}
-
-// infoOf returns what porcupine needs to draw a partition with the beginning of an order.
+// infoOf returns what porcupine needs to draw the partitions with their orders.
 //
 // Only a check of porcupine makes a LinearizationInfo. With a model that accepts nothing, it ends at once and has no orders. The method
 // PartialLinearizations returns their place, and an order lists indexes of operations (checker.go in porcupine 1.3.1).
-func infoOf(ops []porcupine.Operation, order []int) porcupine.LinearizationInfo {
+func infoOf(parts [][]porcupine.Operation, results []race.Result) porcupine.LinearizationInfo {
 	_, info := porcupine.CheckOperationsVerbose(porcupine.Model{
-		Init: func() any { return nil },
-		Step: func(_, _, _ any) (bool, any) { return false, nil },
-	}, ops, 0)
-	if len(order) > 0 {
-		info.PartialLinearizations()[0] = [][]int{order}
+		Partition: func([]porcupine.Operation) [][]porcupine.Operation { return parts },
+		Init:      func() any { return nil },
+		Step:      func(_, _, _ any) (bool, any) { return false, nil },
+	}, nil, 0)
+	for i, r := range results {
+		info.PartialLinearizations()[i] = r.Orders
 	}
 	return info
 }

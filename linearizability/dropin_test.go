@@ -137,6 +137,28 @@ func TestAStepThatIsRefusedAtTheTimeoutIsNoViolation(t *testing.T) {
 	})
 }
 
+func TestAfterTheTimeoutInfoHasEachPartitionWithItsLongestOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := plainModel
+		slow.StepContext = func(ctx context.Context, state, input, output any) (bool, any) {
+			if input.(plainInput).value == "slow" {
+				<-ctx.Done()
+			}
+			return plainModel.Step(state, input, output)
+		}
+		result, info := CheckPorcupine(slow, []porcupine.Operation{
+			{Input: plainInput{"x", "a"}, Call: 1, Return: 2},
+			{Input: plainInput{"y", "a"}, Call: 1, Return: 2},
+			{Input: plainInput{"y", "slow"}, Call: 3, Return: 4},
+		}, time.Minute)
+
+		orders := fmt.Sprint(info.PartialLinearizations())
+		if result != porcupine.Unknown || orders != "[[[0]] [[0]]]" {
+			t.Errorf("got %s with the orders %s, want Unknown after the first put of each key", result, orders)
+		}
+	})
+}
+
 func TestTheTimeoutEndsTheSearchOfASlowModelAfterOneStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := plainModel

@@ -17,6 +17,7 @@ package search
 
 import (
 	"math"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -60,6 +61,17 @@ type Problem struct {
 // Hint changes the problem for a history into one that is easier to search and has the same verdict. It keeps the index of each operation,
 // and replaces Step instead of changing what the present one refers to.
 type Hint func(p *Problem, history []porcupine.Operation)
+
+// With returns a copy of the problem for a history with the hints applied.
+func (p Problem) With(hints []Hint, history []porcupine.Operation) Problem {
+	if len(hints) > 0 {
+		p.Operations = slices.Clone(p.Operations)
+	}
+	for _, hint := range hints {
+		hint(&p, history)
+	}
+	return p
+}
 
 // Verdict says whether a history is linearizable.
 type Verdict int
