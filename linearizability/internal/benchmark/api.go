@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"raftlab/linearizability"
@@ -11,7 +11,10 @@ import (
 
 var patient = linearizability.Options{Timeout: time.Hour, KeyTimeout: time.Hour}
 
-// goAPI returns the verdict of linearizability.Check, or for appends that of judge.History.
+// models names the model that a function needs, unless registers have it.
+var models = map[string]string{"append": "strings", "enqueue": "queue"}
+
+// goAPI returns the verdict of linearizability.Check, or for appends and queues that of judge.History.
 func goAPI(all []*access) (linearizability.Verdict, error) {
 	ops := make([]linearizability.Operation, len(all))
 	for i, a := range all {
@@ -21,7 +24,7 @@ func goAPI(all []*access) (linearizability.Verdict, error) {
 		if a.ret != open {
 			op.Outcome, op.Return, op.Swapped = linearizability.OK, time.Duration(a.ret), a.function == "cas"
 		}
-		if a.function == "get" && a.value != "" {
+		if a.reads() && a.value != "" {
 			op.Value, op.Got = "", &a.value
 		}
 		if a.version > 0 {
@@ -30,9 +33,13 @@ func goAPI(all []*access) (linearizability.Verdict, error) {
 	}
 
 	ctx := context.Background()
-	if !slices.ContainsFunc(all, func(a *access) bool { return a.function == "append" }) {
+	model := ""
+	for _, a := range all {
+		model = cmp.Or(model, models[a.function])
+	}
+	if model == "" {
 		return linearizability.Check(ctx, ops, patient).Verdict, nil
 	}
-	r, err := judge.History(ctx, linearizability.History{Operations: ops}, judge.Options{Model: "strings", Limits: patient})
+	r, err := judge.History(ctx, linearizability.History{Operations: ops}, judge.Options{Model: model, Limits: patient})
 	return r.Verdict, err
 }

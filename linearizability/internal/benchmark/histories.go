@@ -20,6 +20,8 @@ type workload struct {
 	values       int    // how many different values there are; with 0, each value is written once
 	versions     bool   // replies have versions
 	appends      bool   // the keys hold texts, and 19 of 20 writes are appends
+	queue        bool   // the clients enqueue and dequeue; a stale dequeue returns an element a second time
+	effect       string // calls take effect "on arrival" or "on reply"; by default, at a random moment between the two
 	conditional  bool   // each client reads, and then puts with the version that it has read; the file has the records of MIT's labs
 	perKey       int    // operations after which the clients take a new key; 0 for a single key
 	transactions string // "w" for transactions on registers, "append" for transactions on lists
@@ -50,7 +52,7 @@ type cell struct {
 	list           []byte
 }
 
-// store executes each call at a random moment between its invocation and its completion.
+// store executes each call between its invocation and its completion.
 type store struct {
 	workload
 	random  *rand.Rand
@@ -58,6 +60,7 @@ type store struct {
 	calls   int
 	active  [10]step // the keys of transactions, each with its last value
 	retired int
+	queued  []int
 	planter
 }
 
@@ -104,16 +107,16 @@ func (w workload) write(out io.Writer, size int) {
 			}
 			s.called(open[client])
 			event("invoke", open[client], s.given(open[client]))
-		case c == nil:
-		case c.outcome == "" && s.random.IntN(100) < w.unknown && c.stale == "" && !s.writesRare(c):
-			if s.random.IntN(2) == 0 {
-				s.execute(c)
+			if w.effect == onArrival {
+				s.serve(open[client])
 			}
-			c.wasExecuted = c.outcome != ""
-			c.outcome, c.result = "info", s.given(c)
-		case c.outcome == "":
-			s.execute(c)
+		case c == nil:
+		case c.outcome == "" && w.effect != onReply:
+			s.serve(c)
 		default:
+			if c.outcome == "" {
+				s.serve(c)
+			}
 			s.returned(c)
 			event(c.outcome, c, cmp.Or(c.stale, c.result))
 			if open[client] = nil; c.outcome == "info" {
@@ -123,6 +126,21 @@ func (w workload) write(out io.Writer, size int) {
 	}
 	if w.wrong && w.transactions != "" {
 		s.staleTransaction(out, 2*size)
+	}
+}
+
+const onArrival, onReply = "on arrival", "on reply"
+
+// serve gives a call its outcome.
+func (s *store) serve(c *call) {
+	isUnknown := s.random.IntN(100) < s.unknown && c.stale == "" && !s.writesRare(c)
+	if !isUnknown || s.random.IntN(2) == 0 {
+		s.execute(c)
+	}
+	if isUnknown {
+		c.wasExecuted = c.outcome != ""
+		c.outcome = "info"
+		c.result = s.given(c)
 	}
 }
 
@@ -165,6 +183,9 @@ func (s *store) choose() *call {
 	if s.appends {
 		c.function = map[string]string{"read": "get", "write": "append"}[c.function]
 	}
+	if s.queue {
+		c.function = map[string]string{"read": "dequeue", "write": "enqueue"}[c.function]
+	}
 	if c.function == "append" && s.random.IntN(20) == 0 {
 		c.function = "put"
 	}
@@ -202,7 +223,7 @@ func (s *store) wrap(c *call, got, version int) string {
 	}
 	text := number(got)
 	switch c.function {
-	case "write":
+	case "write", "enqueue":
 		text = number(c.value)
 	case "cas":
 		text = fmt.Sprintf("[%d %d]", c.expect, c.value)
@@ -237,6 +258,10 @@ func (s *store) execute(c *call) {
 		c.result = s.steps(c, s.run)
 		return
 	}
+	if s.queue {
+		s.executeOnQueue(c)
+		return
+	}
 	held := s.cell(c.key)
 	if s.appends {
 		s.executeOnText(c, held)
@@ -255,6 +280,20 @@ func (s *store) execute(c *call) {
 	}
 	c.result = s.wrap(c, held.value, held.version)
 	c.leaves = s.wrap(&call{function: "read", key: c.key}, held.value, held.version)
+}
+
+func (s *store) executeOnQueue(c *call) {
+	switch {
+	case c.function == "enqueue":
+		s.queued = append(s.queued, c.value)
+		c.result = number(c.value)
+		c.leaves = c.result
+	case len(s.queued) == 0:
+		c.result = "nil"
+	default:
+		c.result = number(s.queued[0])
+		s.queued = s.queued[1:]
+	}
 }
 
 func (s *store) executeOnText(c *call, held *cell) {

@@ -1,6 +1,6 @@
 // Benchmark measures the speeds of which linearizability/README.md shows some:
 //
-//	go run ./linearizability/internal/benchmark [-seed N] [-only REGEXP] [-limit 10s]
+//	go run ./linearizability/internal/benchmark [-seed N] [-only REGEXP] [-limit 10s] [-effect "on arrival"]
 //
 // It writes correct and wrong histories to files, and measures the CPU time and the peak memory of the command `raftlab check`, and of
 // four small programs with one short reader. They give the file to raftlab's own models, and with a plain porcupine model to CheckPorcupine
@@ -50,6 +50,11 @@ var rows = []row{
 	{"appends, 20 clients, 1 % unknown", []int{4000, 40_000}, workload{appends: true, clients: 20, unknown: 1}},
 	{"versioned puts, 20 clients, 1 % unknown", []int{4000, 40_000}, workload{conditional: true, clients: 20, unknown: 1}},
 	{"versioned puts, 10 clients", []int{4000, 40_000}, workload{conditional: true, clients: 10}},
+	{"queue, 20 clients", []int{4000, 40_000}, workload{queue: true, clients: 20}},
+	{"queue, 20 clients, 1 % unknown", []int{40_000}, workload{queue: true, clients: 20, unknown: 1}},
+	{"queue, 4 clients", []int{5000}, workload{queue: true, clients: 4}},
+	{"appends, 20 clients", []int{40_000}, workload{appends: true, clients: 20}},
+	{"appends, 5 clients", []int{5000}, workload{appends: true, clients: 5}},
 	{"transactions on registers, 10 clients", []int{10_000, 100_000}, workload{clients: 10, transactions: "w"}},
 	{"transactions on lists, 10 clients", []int{10_000, 100_000}, workload{clients: 10, transactions: "append"}},
 }
@@ -62,10 +67,11 @@ var programs = []string{"api", "marked", "unmarked", "porcupine"}
 
 // settings are the flags.
 type settings struct {
-	lab   string
-	only  regexp.Regexp
-	seed  uint64
-	limit time.Duration
+	lab    string
+	only   regexp.Regexp
+	seed   uint64
+	limit  time.Duration
+	effect string
 
 	self string // the path of this program
 }
@@ -76,6 +82,7 @@ func main() {
 	flag.TextVar(&s.only, "only", regexp.MustCompile(""), "measure only the rows whose name matches this expression")
 	flag.Uint64Var(&s.seed, "seed", 1, "the seed of the histories")
 	flag.DurationVar(&s.limit, "limit", 10*time.Second, "CPU time after which a process is stopped")
+	flag.StringVar(&s.effect, "effect", "", `let each call take effect "`+onArrival+`" or "`+onReply+`" instead of at a random moment`)
 	with := flag.String("with", "", "only check the file that follows the flags, with one of "+strings.Join(programs, ", "))
 	versions := flag.Bool("versions", false, "this file has versions")
 	flag.Parse()
@@ -86,6 +93,8 @@ func main() {
 		err = printVerdict(flag.Arg(0), *with, *versions)
 	case flag.NArg() > 0 || *with != "" || s.limit < time.Second:
 		err = errors.New("only -with takes a file, and -limit must be at least 1s")
+	case !slices.Contains([]string{"", onArrival, onReply}, s.effect):
+		err = fmt.Errorf("-effect must be %q or %q", onArrival, onReply)
 	default:
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 		err = s.table(ctx, os.Stdout)
@@ -165,6 +174,7 @@ func (s settings) table(ctx context.Context, out io.Writer) (err error) {
 func (s settings) printRow(ctx context.Context, out io.Writer, r row, paths [2]string) error {
 	correct := r.workload
 	correct.seed = s.seed
+	correct.effect = s.effect
 	stale := correct
 	stale.wrong = true
 

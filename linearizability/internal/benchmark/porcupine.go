@@ -6,6 +6,7 @@ import (
 	"maps"
 	"runtime/metrics"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -23,43 +24,81 @@ type register struct {
 	version int
 }
 
+// request and reply are the input and the output of the plain models.
+type request struct {
+	function, key, expect, value string
+	version                      int
+}
+
+type reply struct {
+	value, err string
+	version    int
+	isUnknown  bool
+}
+
 // plainModel returns the history and the model that a user of porcupine would write.
 func plainModel(all []*access, versions bool) (porcupine.Model, []porcupine.Operation) {
 	history := make([]porcupine.Operation, len(all))
 	for i, a := range all {
-		history[i] = porcupine.Operation{Input: a, Call: a.call, Return: a.ret}
+		in := &request{function: a.function, key: a.key, expect: a.expect, value: a.value}
+		out := &reply{err: a.err, version: a.version, isUnknown: a.ret == open}
+		switch {
+		case a.reads():
+			in.value = ""
+			out.value = a.value
+		case a.function == "put-if":
+			in.version = a.version
+			out.version = 0
+		}
+		history[i] = porcupine.Operation{Input: in, Output: out, Call: a.call, Return: a.ret}
 	}
 
+	if slices.ContainsFunc(all, func(a *access) bool { return a.function == "enqueue" }) {
+		return queueModel, history
+	}
 	seed := maphash.MakeSeed()
 	return porcupine.Model{
 		Partition: byKey,
 		Init:      func() any { return register{} },
 		Hash:      func(state any) uint64 { return maphash.String(seed, state.(register).value) },
-		Step: func(state, input, _ any) (bool, any) {
-			r, a := state.(register), input.(*access)
+		Step: func(state, input, output any) (bool, any) {
+			r, in, out := state.(register), input.(*request), output.(*reply)
 			switch {
-			case a.function == "get":
-				return r == register{a.value, a.version}, state
-			case a.function == "put-if" && r.version == a.version:
-				return a.err != "ErrVersion", register{a.value, r.version + 1}
-			case a.function == "put-if":
-				return a.err != "OK", state
-			case a.function == "append":
-				return true, register{value: r.value + a.value}
-			case a.function == "cas" && r.value != a.expect:
-				return a.ret == open, state
+			case in.function == "get":
+				return r == register{out.value, out.version}, state
+			case in.function == "put-if" && r.version == in.version:
+				return out.err != "ErrVersion", register{in.value, r.version + 1}
+			case in.function == "put-if":
+				return out.err != "OK", state
+			case in.function == "append":
+				return true, register{value: r.value + in.value}
+			case in.function == "cas" && r.value != in.expect:
+				return out.isUnknown, state
 			case versions:
 				r.version++
 			}
-			return a.ret == open || a.version == r.version, register{a.value, r.version}
+			return out.isUnknown || out.version == r.version, register{in.value, r.version}
 		},
 	}, history
+}
+
+// queueModel holds the elements in one text, each followed by a space.
+var queueModel = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, output any) (bool, any) {
+		in, out := input.(*request), output.(*reply)
+		if in.function == "enqueue" {
+			return true, state.(string) + in.value + " "
+		}
+		first, rest, _ := strings.Cut(state.(string), " ")
+		return out.isUnknown || out.value == first, rest
+	},
 }
 
 func byKey(history []porcupine.Operation) (parts [][]porcupine.Operation) {
 	keys := map[string][]porcupine.Operation{}
 	for _, op := range history {
-		key := op.Input.(*access).key
+		key := op.Input.(*request).key
 		keys[key] = append(keys[key], op)
 	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -73,8 +112,8 @@ func checkPlain(all []*access, versions bool, with string) linearizability.Verdi
 	model, history := plainModel(all, versions)
 	var hints []linearizability.Hint
 	if with == "marked" {
-		hints = append(hints, linearizability.ReadOnly(func(input, _ any) bool {
-			return input.(*access).function == "get" || input.(*access).err == "ErrVersion"
+		hints = append(hints, linearizability.ReadOnly(func(input, output any) bool {
+			return input.(*request).function == "get" || output.(*reply).err == "ErrVersion"
 		}))
 	}
 

@@ -12,17 +12,20 @@ import (
 
 // access is an operation on a register or a text. An absent key has the empty text.
 type access struct {
-	function           string // get, put, append, cas, or put-if with a version
+	function           string // get, put, append, cas, enqueue, dequeue, or put-if with a version
 	key, expect, value string
 	process, version   int
 	err                string // of a put-if
 	call, ret          int64
 }
 
+func (a *access) reads() bool { return a.function == "get" || a.function == "dequeue" }
+
 // open is the return of an operation of unknown outcome.
 const open = math.MaxInt64
 
-var functions = map[string]string{":read": "get", ":get": "get", ":write": "put", ":put": "put", ":append": "append", ":cas": "cas"}
+var functions = map[string]string{":read": "get", ":get": "get", ":write": "put", ":put": "put", ":append": "append", ":cas": "cas",
+	":enqueue": "enqueue", ":dequeue": "dequeue"}
 
 // readAccesses returns the operations that may have had an effect or a result. It is what a user of porcupine or of the Go API would write:
 // it knows only the lines of this benchmark and of porcupine's key-value tests, and checks nothing.

@@ -22,7 +22,9 @@ func (s *store) writesRare(c *call) bool {
 	return s.wrong && s.values > 0 && c.writes() && c.value == rare
 }
 
-func (c *call) writes() bool { return c.function != "read" && c.function != "get" }
+func (c *call) writes() bool {
+	return c.function != "read" && c.function != "get" && c.function != "dequeue"
+}
 
 // called may change a call: no client writes the rare value from the old write until the stale read has returned.
 func (s *store) called(c *call) {
