@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"raftlab/internal/history/etcdreport"
 	"raftlab/internal/text/plaintext"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/etcd"
@@ -24,13 +23,9 @@ type etcdReport struct {
 }
 
 // etcdClients returns the files with the operations if the paths are such a report, or its files. Otherwise it returns nil.
-func etcdClients(paths []string) (files []string) {
+func etcdClients(paths []string) []string {
 	if len(paths) == 1 {
-		names, _ := fs.Glob(os.DirFS(paths[0]), "client-*/operations.json") // the pattern is valid
-		for _, name := range names {
-			files = append(files, filepath.Join(paths[0], name))
-		}
-		return files
+		return etcdreport.Clients(paths[0])
 	}
 
 	if len(paths) > 1 && isRegular(paths[0]) {
@@ -119,6 +114,7 @@ func (r *etcdReport) judge(ctx context.Context, o Options) (Result, error) {
 	default:
 		ops := slices.DeleteFunc(slices.Clone(all), func(op operation) bool { return !r.requests[op.ID-1].Matters() })
 		f = linearizability.CheckModel(ctx, ops, r.requests.Model(), o.Limits, r.requests.Hint)
+		r.explain(ctx, ops, &f)
 	}
 	result.Found(all, "linearizable", f)
 	if result.Violation != nil {
@@ -133,4 +129,16 @@ func (r *etcdReport) judge(ctx context.Context, o Options) (Result, error) {
 		result.withdraw("the report is truncated, and the missing part could contain a violation or explain one: " + r.history.Torn)
 	}
 	return result, nil
+}
+
+// explain replaces the general sentence of a FAIL with what the store held, if that shows the violation.
+func (r *etcdReport) explain(ctx context.Context, ops []operation, f *linearizability.Finding) {
+	if f.Verdict != linearizability.Fail || len(f.Operations) == 0 {
+		return
+	}
+	id := f.Operations[0]
+	contradiction := r.requests.Contradiction(ctx, ops, id)
+	if contradiction != "" {
+		f.Reason = r.history.Operations[id-1].Name() + " " + contradiction
+	}
 }

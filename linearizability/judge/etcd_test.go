@@ -1,12 +1,17 @@
 package judge
 
 import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/internal/history/etcdreport"
 )
 
 // These functions write the parts of a report of etcd's robustness tests.
@@ -116,5 +121,112 @@ func TestAReportOfEtcdIsReadFromItsDirectory(t *testing.T) {
 	r, err := File(t.Context(), report, Options{})
 	if err != nil || r.Verdict != "FAIL" || !strings.Contains(r.Reason, "range a..z (line 1 at client-2) returned") {
 		t.Errorf("got %s with %q and the error %v, want FAIL for the stale list", r.Verdict, r.Reason, err)
+	}
+}
+
+func TestAFailOfEtcdSaysWhatTheStoreHeld(t *testing.T) {
+	const heldX = `for the key "x", but at revision 3 the store held "2" (version 2, written at revision 3)`
+	const deleteX = `{"Type":"delete-operation","Delete":{"Key":"x"}}`
+	for request, says := range map[string]string{
+		etcdList("", 3, 2, "x 1 2 1", "y 3 3 1"):                                         `returned "1" (version 1, written at revision 2) ` + heldX,
+		etcdList("", 3, 1, "y 3 3 1"):                                                    "returned nothing " + heldX,
+		etcdList("", 2, 1, "x 1 2 1"):                                                    heldX + "; its response has revision 2, although revision 3 had been returned",
+		etcdList(`,"Revision":2`, 3, 2, "x 1 2 1", "y 3 3 1"):                            `for the key "y", but at revision 2 the store held nothing`,
+		etcdList(`,"Limit":1`, 3, 1, "x 2 3 2"):                                          "returned the count 1, but the store held 2 such keys at revision 3",
+		etcdWrite(3, etcdPut("y", "4", 0)):                                               "returned revision 3, although revision 3 had been returned before its call",
+		etcdWrite(3, deleteX):                                                            "returned 0 deleted " + heldX,
+		etcdTxn(`{"Key":"x","ExpectedVersion":1}`, `"Revision":4`, etcdPut("y", "4", 0)): "returned a met condition " + heldX,
+	} {
+		ask(t, map[string]question{request: {afterTwoWrites(request), Options{}, "FAIL", says}})
+	}
+}
+
+// realEtcdResults unpacks five runs of the robustness tests of etcd 3.7.5, one for each kind of traffic. Each had one member, which was
+// killed once, and 20 requests per second. The run Kubernetes drew more stale gets than usual, so that it has reads of the empty key.
+func realEtcdResults(t *testing.T) (dir string, reports []string) {
+	archive, err := zip.OpenReader("testdata/etcd-results.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+
+	dir = t.TempDir()
+	err = os.CopyFS(dir, archive)
+	reports = etcdreport.Below(dir)
+	if err != nil || len(reports) != 5 {
+		t.Fatalf("found the reports %v, with the error %v", reports, err)
+	}
+	return dir, reports
+}
+
+func TestRealReportsOfEtcdPass(t *testing.T) {
+	_, reports := realEtcdResults(t)
+	for _, report := range reports {
+		r, err := File(t.Context(), report, Options{})
+		if err != nil || r.Verdict != "PASS" {
+			t.Errorf("%s: got %s with %q and the error %v", report, r.Verdict, r.Reason, err)
+		}
+	}
+}
+
+func TestTheErrorForTheResultsOfEtcdNamesAReport(t *testing.T) {
+	dir, reports := realEtcdResults(t)
+	_, err := File(t.Context(), dir, Options{})
+	if err == nil || !strings.Contains(err.Error(), "pass one, such as "+reports[0]) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+// withWrongVersion returns the file of a client in which the last entry of its last read has another version, and that entry as it was.
+func withWrongVersion(text []byte) (changed []byte, key string, version float64) {
+	var records []map[string]any
+	var last map[string]any
+	for decoder := json.NewDecoder(bytes.NewReader(text)); decoder.More(); {
+		var raw map[string]json.RawMessage
+		var output map[string]any
+		if decoder.Decode(&raw) != nil || json.Unmarshal(raw["Output"], &output) != nil {
+			return nil, "", 0
+		}
+		records = append(records, map[string]any{"ClientId": raw["ClientId"], "Input": raw["Input"], "Call": raw["Call"], "Return": raw["Return"], "Output": output})
+
+		result, _ := output["Range"].(map[string]any)
+		entries, _ := result["KVs"].([]any)
+		if len(entries) > 0 {
+			last = entries[len(entries)-1].(map[string]any)
+		}
+	}
+	if last == nil {
+		return nil, "", 0
+	}
+
+	version = last["Version"].(float64)
+	last["Version"] = version + 1
+	changed, _ = json.Marshal(records) // it has just been decoded
+	return changed, last["Key"].(string), version
+}
+
+func TestAWrongEntryInARealReportOfEtcdIsNamed(t *testing.T) {
+	_, reports := realEtcdResults(t)
+	planted := 0
+	for _, report := range reports {
+		for _, file := range etcdreport.Clients(report) {
+			text, err := os.ReadFile(file)
+			changed, key, version := withWrongVersion(text)
+			if err == nil && changed == nil {
+				continue
+			}
+			planted++
+
+			err = errors.Join(err, os.WriteFile(file, changed, 0o600))
+			r, checkErr := File(t.Context(), report, Options{})
+			err = errors.Join(err, checkErr, os.WriteFile(file, text, 0o600))
+			_, held, _ := strings.Cut(r.Reason, fmt.Sprintf("for the key %q, but at revision", key))
+			if err != nil || r.Verdict != "FAIL" || !strings.Contains(held, fmt.Sprintf("(version %v,", version)) {
+				t.Errorf("%s: got %s with %q and the error %v, want FAIL with the version %v of %s", file, r.Verdict, r.Reason, err, version, key)
+			}
+		}
+	}
+	if planted < len(reports) {
+		t.Errorf("only %d clients have read a key", planted)
 	}
 }

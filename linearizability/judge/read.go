@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/history/etcdreport"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/etcd"
 	"raftlab/linearizability/internal/jepsen"
@@ -65,6 +66,13 @@ func (o Options) scanPaths(paths []string) (r Recorded, err error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		err = r.scan(o)
 		r.test = store.Around(r.scanned.File)
+		if err == nil {
+			return r, nil
+		}
+		reports := etcdreport.Below(path)
+		if len(reports) > 0 {
+			err = fmt.Errorf("%s has %s of etcd's robustness tests; pass one, such as %s", path, count(len(reports), "report"), reports[0])
+		}
 		return r, err
 	}
 

@@ -120,8 +120,8 @@ func checkCommand(stdout io.Writer) *cobra.Command {
 		Long: `HISTORY is a run directory, a Jepsen store directory, an etcd robustness report, a file, or - for standard input.
 A file can be ` + linearizability.Formats + `.
 
-Several runs, or a directory of runs, get one verdict each. Several files are treated as the clients of one test that share a clock,
-unless they turn out to be separate tests; --assume one-test or separate-tests overrides this.
+Several runs, or a directory of runs or etcd reports, get one verdict each. Several files are treated as the clients of one test that
+share a clock, unless they turn out to be separate tests; --assume one-test or separate-tests overrides this.
 
 For a run directory, check repeats all of the run's checks, even with --level. With --model or --initial, or without a record.json, the
 verdict covers only the history, not the faults, logs or node state. It is UNKNOWN if the history is truncated, has changed since the run,

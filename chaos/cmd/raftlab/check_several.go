@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/history/etcdreport"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -41,20 +42,24 @@ func isRunOrHunt(path string) bool {
 	return err == nil && info.IsDir() && (!foreign([]string{path}) || refuseHunt(path) != nil)
 }
 
-// withRunsOfFolders replaces each folder of runs with its contents.
+// withRunsOfFolders replaces each folder of runs with its contents, and a folder of etcd's results with its reports.
 func withRunsOfFolders(paths []string) (all []string) {
 	for _, path := range paths {
-		var inside []string
+		var inside, reports []string
 		if isWhole(path) && !isRunOrHunt(path) {
+			reports = etcdreport.Below(path)
 			entries, _ := os.ReadDir(path) // the check reports a path that it cannot read
 			for _, entry := range entries {
 				inside = append(inside, filepath.Join(path, entry.Name()))
 			}
 		}
 
-		if slices.ContainsFunc(inside, isRunOrHunt) {
+		switch {
+		case slices.ContainsFunc(inside, isRunOrHunt):
 			all = append(all, inside...)
-		} else {
+		case len(reports) > 0 && etcdreport.Clients(path) == nil:
+			all = append(all, reports...)
+		default:
 			all = append(all, path)
 		}
 	}

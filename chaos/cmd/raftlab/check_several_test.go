@@ -143,3 +143,17 @@ func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 		t.Errorf("the output is %.1000q, want UNKNOWN for the limit of memory", out)
 	}
 }
+
+func TestCheckGivesEachReportInTheResultsOfEtcdItsVerdict(t *testing.T) {
+	const put = `{"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k"}}]}},"Output":{"Revision":2},"Call":1,"Return":2}`
+	results := t.TempDir()
+	savedHistory(t, put, results, "TestA", "17", "client-1", "operations.json")
+	savedHistory(t, put+put, results, "TestB", "18", "client-1", "operations.json")
+
+	for path, want := range map[string]int{results: verdict.ExitFail, filepath.Join(results, "TestA"): verdict.ExitPass} {
+		got := invoke(t, nil, "check", path)
+		if got.code != want {
+			t.Errorf("check %s: exit code %d, want %d:\n%s%s", path, got.code, want, got.stdout, got.stderr)
+		}
+	}
+}

@@ -131,14 +131,17 @@ func find(entries []*entry, key string) (at int, e entry, exists bool) {
 	return at, e, exists
 }
 
+func (c condition) holds(entries []*entry) bool {
+	_, e, _ := find(entries, c.Key)
+	if c.ExpectedVersion > 0 {
+		return e.Version == c.ExpectedVersion
+	}
+	return e.ModRevision == c.ExpectedRevision
+}
+
 // transact executes the steps of a transaction. All its writes get one revision, and each step sees the earlier ones.
 func (s *store) transact(id int64, t transaction, out *response) bool {
-	hasFailed := false
-	for _, c := range t.Conditions {
-		_, e, _ := find(s.entries, c.Key)
-		holds := c.ExpectedVersion > 0 && e.Version == c.ExpectedVersion || c.ExpectedVersion <= 0 && e.ModRevision == c.ExpectedRevision
-		hasFailed = hasFailed || !holds
-	}
+	hasFailed := slices.ContainsFunc(t.Conditions, func(c condition) bool { return !c.holds(s.entries) })
 	if out != nil && out.Txn.Failure != hasFailed {
 		return false
 	}
@@ -189,6 +192,12 @@ func (out *response) result(step int) result {
 
 // shows reports whether the result is that of a range of the entries.
 func (r result) shows(entries []*entry, keys keyRange) bool {
+	found, count := keys.of(entries)
+	return r.Count == count && slices.EqualFunc(r.KVs, found, func(got keyValue, e *entry) bool { return got.shows(e, keys) })
+}
+
+// of returns the entries in the range up to its limit, and the number of all.
+func (keys keyRange) of(entries []*entry) (found []*entry, count int64) {
 	from, _, exists := find(entries, keys.Start)
 	to := from
 	switch {
@@ -200,21 +209,21 @@ func (r result) shows(entries []*entry, keys keyRange) bool {
 		to++
 	}
 
-	found := entries[from:max(from, to)]
-	if r.Count != int64(len(found)) {
-		return false
-	}
+	found = entries[from:max(from, to)]
+	count = int64(len(found))
 	if keys.Limit > 0 {
-		found = found[:min(keys.Limit, r.Count)]
+		found = found[:min(keys.Limit, count)]
 	}
-	return slices.EqualFunc(r.KVs, found, func(got keyValue, e *entry) bool {
-		want := e.keyValue
-		if keys.KeysOnly {
-			want.Value = value{}
-		}
-		if got.Version == 0 { // older reports have none
-			want.Version = 0
-		}
-		return got == want
-	})
+	return found, count
+}
+
+func (kv keyValue) shows(e *entry, keys keyRange) bool {
+	want := e.keyValue
+	if keys.KeysOnly {
+		want.Value = value{}
+	}
+	if kv.Version == 0 { // older reports have none
+		want.Version = 0
+	}
+	return kv == want
 }

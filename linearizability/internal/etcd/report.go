@@ -53,11 +53,13 @@ type keyRange struct {
 
 // transaction is also the form of a single put or delete.
 type transaction struct {
-	Conditions []struct {
-		Key                               string
-		ExpectedRevision, ExpectedVersion int64
-	}
+	Conditions                               []condition
 	OperationsOnSuccess, OperationsOnFailure []step
+}
+
+type condition struct {
+	Key                               string
+	ExpectedRevision, ExpectedVersion int64
 }
 
 type step struct {
@@ -150,6 +152,8 @@ func (op *Operation) validate() error {
 		return fmt.Errorf("the request type %.40q is not known"+otherVersion, in.Type)
 	case op.Call < 0 || op.IsAnswered() && op.Return < op.Call:
 		return fmt.Errorf("the request is called at %d, and returns at %d", op.Call, op.Return)
+	case !op.Matters(): // such as a read of the empty key, which the Kubernetes traffic sends and etcd refuses
+		return nil
 	case in.Type == rangeType && in.Range.Start+in.Range.End == "":
 		return errors.New("the range names no key in Range.Start" + otherVersion)
 	case op.IsAnswered() && op.hasRevision() && op.Output.Revision <= 0:
