@@ -89,3 +89,12 @@ func TestWholeMillisecondsNeitherHideAStaleReadOfAClientNorCauseOne(t *testing.T
 		}
 	}
 }
+
+func TestAClientIdThatIsZeroEverywhereImpliesNoOrder(t *testing.T) {
+	const record = `{"ClientId":%d,"Input":{"Op":%d,"Key":"x","Value":%q},"Output":{"Value":%q},"Call":%d,"Return":%d}` + "\n"
+	touching := fmt.Sprintf(record, 0, 1, "b", "", 10, 20) + fmt.Sprintf(record, 0, 0, "", "a", 20, 30)
+	ask(t, map[string]question{
+		"unset": {fmt.Sprintf(record, 0, 1, "a", "", 1, 5) + touching, Options{}, "PASS", ""},
+		"set":   {fmt.Sprintf(record, 1, 1, "a", "", 1, 5) + touching, Options{}, "FAIL", ""},
+	})
+}

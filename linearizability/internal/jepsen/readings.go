@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/ties"
 )
 
@@ -40,7 +42,7 @@ func (h History) ByTimes() History { return h.with((*table).byTimes) }
 // ClientOrders returns the readings in which clients keep their own order at equal times; see ties.Orders.
 func (h History) ClientOrders() (readings []func() History) {
 	t := h.table
-	if t == nil || !t.isByTimes || t.isUntied {
+	if t == nil || !t.isByTimes || t.isUntied || t.hasUnsetClients() {
 		return nil
 	}
 
@@ -66,6 +68,18 @@ func (h History) ClientOrders() (readings []func() History) {
 		readings = append(readings, func() History { return h.with(untie) })
 	}
 	return readings
+}
+
+// hasUnsetClients reports whether the clients come from porcupine's optional field ClientId, and that is 0 in each record.
+func (t *table) hasUnsetClients() bool {
+	isOptional := slices.ContainsFunc(t.reading.Fields, func(r mapping.Rule) bool {
+		return r.Meaning == "client" && strings.EqualFold(r.Field, "ClientId")
+	})
+	return isOptional && !slices.ContainsFunc(t.calls, func(p pairing) bool {
+		process := t.rows[p.call].process
+		client, _, _ := strings.Cut(t.names[cmp.Or(t.clientOf[process], process)], " of ") // the name of its file may follow
+		return client != "0"
+	})
 }
 
 // SpellingLines returns the first line with a number such as 5, with one such as "5", and with one such as 5.0. Each is 0 if there is none.
