@@ -133,7 +133,9 @@ type Counts struct {
 // Count returns the number of operations by outcome. Operations that never returned count as Unknown.
 func Count(ops []Operation) (c Counts) {
 	for i := range ops {
-		c.Add(ops[i].Outcome)
+		if ops[i].Process >= 0 { // not an initial value
+			c.Add(ops[i].Outcome)
+		}
 	}
 	return c
 }

@@ -118,3 +118,11 @@ func TestAPairIsATupleOnlyIfEveryCallHasAPair(t *testing.T) {
 		}
 	}
 }
+
+func TestTheInitialStateOfAMutexIsNoOperation(t *testing.T) {
+	ops := []Operation{{ID: 1, Kind: CAS, Key: "lock", Result: Result{Outcome: Failed}}}
+	got := Count(append(ops, initially("free", ops)...))
+	if got != (Counts{Operations: 1, Failed: 1}) {
+		t.Errorf("got %+v, want only the failed operation", got)
+	}
+}

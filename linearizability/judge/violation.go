@@ -60,7 +60,7 @@ func (v *Violation) Report(ops []linearizability.Operation) linearizability.KeyR
 	k := linearizability.KeyReport{Key: v.Key, Verdict: linearizability.Fail, Message: v.Sentence,
 		Explanation: &linearizability.Explanation{Pattern: v.Pattern, Sentence: v.Sentence}}
 	for i := range ops {
-		if ops[i].Key == v.Key {
+		if ops[i].Key == v.Key && ops[i].Process >= 0 {
 			k.Counts.Add(ops[i].Outcome)
 		}
 	}
