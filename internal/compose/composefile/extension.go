@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -68,7 +67,7 @@ func Extension(files []string, name string, lists ...string) (Field, error) {
 
 // Documents returns the top level of each YAML document in a file.
 func Documents(file string) (documents []*yaml.Node, err error) {
-	text, err := os.ReadFile(file)
+	text, err := read(file)
 	if err != nil {
 		return nil, err
 	}

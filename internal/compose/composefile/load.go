@@ -3,6 +3,7 @@ package composefile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -27,6 +28,13 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	variables, err := s.variables()
 	if err != nil {
 		return nil, err
+	}
+
+	for _, file := range s.Files { // the loader has no limit
+		_, err := read(file)
+		if errors.Is(err, ErrTooLarge) {
+			return nil, err
+		}
 	}
 
 	options := []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), cli.WithProfiles(s.profiles(variables))}

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -24,6 +25,9 @@ var (
 
 // withTypingHint adds the likely cause to an error of YAML.
 func withTypingHint(err error, files []string) error {
+	if errors.Is(err, composefile.ErrTooLarge) {
+		return err
+	}
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // then `err` says why
 		if yaml.Unmarshal(text, new(yaml.Node)) == nil {

@@ -22,18 +22,25 @@ import (
 // each event.
 const BytesMax = 1 << 30
 
-// ReadFile reads and decodes a file. The file may be a pipe, such as /dev/stdin.
-func ReadFile(path string) (string, error) { return Reader{}.File(path) }
+// SettingsBytesMax is the largest text of a schedule, a compose file or other settings. A larger one was passed by mistake.
+const SettingsBytesMax = 16 << 20
 
-// Read reads and decodes a text. A text that needs no change is in memory only once.
-func Read(r io.Reader) (string, error) { return Reader{}.Read(r) }
+// ReadFile reads and decodes a file with settings. The file may be a pipe, such as /dev/stdin.
+func ReadFile(path string) (string, error) { return Reader{bytesMax: SettingsBytesMax}.File(path) }
 
-// Reader reads texts that may be too large for the memory.
+// Read reads and decodes a text with settings. A text that needs no change is in memory only once.
+func Read(r io.Reader) (string, error) { return Reader{bytesMax: SettingsBytesMax}.Read(r) }
+
+// Reader reads texts that may be too large for the memory, such as histories.
 type Reader struct {
 	Admit func(bytes int64) error // if set, it is asked before the text gets this much memory
+
+	bytesMax int64 // zero means BytesMax
 }
 
-// File is ReadFile.
+func (r Reader) limit() int64 { return cmp.Or(r.bytesMax, BytesMax) }
+
+// File reads and decodes a file, which may be a pipe.
 func (r Reader) File(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -91,7 +98,7 @@ func (r Reader) all(from io.Reader, size int64) (string, error) {
 	part := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(part)
-		if length := int64(b.Len() + n); length > min(int64(b.Cap()), BytesMax) {
+		if length := int64(b.Len() + n); length > min(int64(b.Cap()), r.limit()) {
 			if err := r.admit(length, 2*length); err != nil {
 				return "", err
 			}
@@ -108,8 +115,8 @@ func (r Reader) all(from io.Reader, size int64) (string, error) {
 
 func (r Reader) admit(length, memory int64) error {
 	switch {
-	case length > BytesMax:
-		return fmt.Errorf("the text is larger than %d MiB, which is the limit", BytesMax>>20)
+	case length > r.limit():
+		return fmt.Errorf("the text is larger than %d MiB, which is the limit", r.limit()>>20)
 	case r.Admit != nil:
 		return r.Admit(memory)
 	}
@@ -189,7 +196,7 @@ func (r Reader) unpack(packed string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the file begins like gzip, but cannot be unpacked: %w", err)
 	}
-	size, err := io.Copy(io.Discard, io.LimitReader(stream, BytesMax+1))
+	size, err := io.Copy(io.Discard, io.LimitReader(stream, r.limit()+1))
 	if err == nil {
 		err = stream.Reset(strings.NewReader(packed))
 	}

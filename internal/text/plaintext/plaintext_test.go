@@ -54,3 +54,13 @@ func TestAnyOtherEncodingIsRefusedWithItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsHaveALowerLimitThanHistories(t *testing.T) {
+	text := strings.Repeat("x", SettingsBytesMax+1)
+	_, atLimit := Read(strings.NewReader(text[1:]))
+	_, beyond := Read(strings.NewReader(text))
+	_, asHistory := Reader{}.Read(strings.NewReader(text))
+	if atLimit != nil || asHistory != nil || beyond == nil || !strings.Contains(beyond.Error(), "16 MiB") {
+		t.Errorf("got the errors %v at the limit, %v beyond it, and %v for a history", atLimit, beyond, asHistory)
+	}
+}
