@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -61,13 +62,19 @@ func CheckPorcupine[E porcupine.Operation | porcupine.Event](model porcupine.Mod
 	parts := partitions(model, history)
 	results := make([]race.Result, len(parts))
 	options := Options{KeyTimeout: math.MaxInt64, MemoryBytes: math.MaxInt64, Parallel: runtime.GOMAXPROCS(0)}
+	var failed sync.Once
+	var timer *time.Timer
 	inRounds(ctx, options, "partition", len(parts), func(_ context.Context, i int, t *turn) Verdict {
 		results[i] = t.race(ctx, model, parts[i], hints, options)
 		if results[i].Verdict == search.Fail || results[i].Panic != nil {
+			failed.Do(func() { timer = time.AfterFunc(graceAfterIllegal, cancel) })
 			return Fail
 		}
 		return Undecided // only a FAIL matters for the rounds
 	})
+	if timer != nil {
+		timer.Stop()
+	}
 
 	result := porcupine.Ok
 	for _, r := range results {
@@ -82,6 +89,10 @@ func CheckPorcupine[E porcupine.Operation | porcupine.Event](model porcupine.Mod
 	}
 	return result, infoOf(parts, results)
 }
+
+// graceAfterIllegal is the time in which the other partitions can finish their round, so that they too are drawn with their orders.
+// After it, a StepContext that is slow or blocks is cancelled. The result is already certain.
+const graceAfterIllegal = time.Second
 
 // partitions splits a history as its model says.
 func partitions(model porcupine.Model, history any) (parts [][]porcupine.Operation) {

@@ -159,6 +159,22 @@ func TestAfterTheTimeoutInfoHasEachPartitionWithItsLongestOrder(t *testing.T) {
 	})
 }
 
+func TestAnIllegalPartitionCancelsAStepThatBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		blocking := plainModel
+		blocking.StepContext = func(ctx context.Context, state, input, _ any) (bool, any) {
+			if input.(plainInput).key == "y" {
+				<-ctx.Done()
+			}
+			return false, state
+		}
+		result, _ := CheckPorcupine(blocking, []porcupine.Operation{{Input: plainInput{"x", "a"}}, {Input: plainInput{"y", "a"}}}, 0)
+		if result != porcupine.Illegal {
+			t.Errorf("got %s, want Illegal", result)
+		}
+	})
+}
+
 func TestTheTimeoutEndsTheSearchOfASlowModelAfterOneStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := plainModel
