@@ -343,34 +343,32 @@ func TestLostWritesDoNotPileUpInANondeterministicModel(t *testing.T) {
 }
 
 func TestAStepThatModifiesItsStateFailsNoHistoryThatPorcupinePasses(t *testing.T) {
-	// The items are negative in the outputs, so that these reveal no order.
-	negated := func(apply func(any, request) (any, reply)) func(any, request) (any, reply) {
-		return func(state any, in request) (any, reply) {
-			next, out := apply(state, in)
-			out.number = -out.number
-			return next, out
-		}
+	careless := porcupine.Model{
+		Init:  func() any { return make([]int, 0, 8) },
+		Equal: equalItems,
+		Hash: func(state any) (hash uint64) {
+			for _, item := range state.([]int) {
+				hash = 4*hash + uint64(item)
+			}
+			return hash
+		},
+		Step: func(state, input, output any) (bool, any) {
+			if input != nil {
+				return true, append(state.([]int), input.(int))
+			}
+			return output == nil || equalItems(state, output), state
+		},
 	}
-	careful, careless := plainQueue, plainQueue
-	careful.apply = negated(plainQueue.apply)
-	careless.apply = negated(func(state any, in request) (any, reply) {
-		if in.function == "add" {
-			return append(state.([]int), in.number), reply{ok: true}
-		}
-		return plainQueue.apply(state, in)
-	})
 
-	for seed := range 400 * *rounds {
-		ops := careful.history(rand.New(rand.NewPCG(seed, 17)), plainTraffic{operations: 40, clients: 6, effect: "random"})
-		c := &counter{limit: 20_000}
-		model := c.model(careless, false)
-		if !porcupine.CheckOperations(model, ops) {
-			continue
-		}
-		c.limit = math.MaxInt
-		got, _ := CheckPorcupine(model, ops, 0)
-		if got != porcupine.Ok {
-			t.Fatalf("seed %d: got %s", seed, got)
+	// Porcupine tries all subsets of the idle operations before it swaps two appends, so the search by levels ends first.
+	for _, read := range [][]int{{1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+		ops := []porcupine.Operation{{Input: 1, Call: 1, Return: 20}, {Input: 2, Call: 2, Return: 21}, {Input: 3, Call: 3, Return: 22}}
+		ops = append(ops, slices.Repeat([]porcupine.Operation{{Call: 23, Return: 24}}, 9)...)
+		ops = append(ops, porcupine.Operation{Output: read, Call: 30, Return: 31})
+
+		got, _ := CheckPorcupine(careless, ops, 0)
+		if got != porcupine.Ok || !porcupine.CheckOperations(careless, ops) {
+			t.Errorf("got %s for the read %v, want Ok from both checkers", got, read)
 		}
 	}
 }
