@@ -43,7 +43,9 @@ func executeBeside(ctx context.Context, out io.Writer, p *launch.Plan) (result c
 		return result, err
 	}
 
-	last, failed := child.Run(child.Followed(ctx, out), []string{rowChildName, temp.Path()})
+	core, release := child.LendCore()
+	defer release()
+	last, failed := child.Run(child.Followed(ctx, out), []string{rowChildName, temp.Path()}, core)
 	var ended endedRow
 	if readJSON(filepath.Join(temp.Path(), rowFile), &ended) != nil {
 		return result, fmt.Errorf("the run ended without a verdict (%v): %s", failed, last)

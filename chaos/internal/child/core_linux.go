@@ -34,13 +34,36 @@ func OnOneCore(do func()) {
 	do()
 }
 
-// StayOnCore does the same for this process, with all its threads, until the call of release.
+// LendCore chooses a core like OnOneCore, for a child that compiles on all cores first. A child with the variable gets this core from
+// StayOnCore.
+func LendCore() (variable string, release func()) {
+	var allowed unix.CPUSet
+	if unix.SchedGetaffinity(0, &allowed) != nil {
+		return coreVariable + "=", func() {}
+	}
+	core := takeCore(&allowed)
+	return coreVariable + "=" + strconv.Itoa(core), func() { releaseCore(core) }
+}
+
+const coreVariable = "RAFTLAB_CORE"
+
+// HasLentCore reports whether the parent has chosen a core for this process.
+func HasLentCore() bool { return os.Getenv(coreVariable) != "" }
+
+// StayOnCore keeps this process on one core, with all its threads and its later children, until the call of release.
 func StayOnCore() (release func()) {
 	var allowed, one unix.CPUSet
 	if unix.SchedGetaffinity(0, &allowed) != nil {
 		return func() {}
 	}
-	core := takeCore(&allowed)
+
+	choices := allowed
+	lent, err := strconv.Atoi(os.Getenv(coreVariable))
+	if err == nil && lent >= 0 && allowed.IsSet(lent) {
+		choices.Zero()
+		choices.Set(lent)
+	}
+	core := takeCore(&choices)
 	one.Set(core)
 	bindThreads(&one)
 	return func() {

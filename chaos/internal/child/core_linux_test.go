@@ -72,3 +72,19 @@ func TestAllThreadsStayOnOneCoreUntilTheRelease(t *testing.T) {
 		t.Errorf("the threads had the cores %v, then %v, and now %v", before, during, after)
 	}
 }
+
+func TestAProcessStaysOnTheCoreThatItWasLent(t *testing.T) {
+	for range runtime.NumCPU() {
+		variable, release := LendCore()
+		defer release()
+		name, lent, _ := strings.Cut(variable, "=")
+		t.Setenv(name, lent)
+
+		leave := StayOnCore()
+		got := coresOfAChild(t)
+		leave()
+		if !HasLentCore() || got != lent {
+			t.Errorf("the process was lent the core %q, and stays on %s", lent, got)
+		}
+	}
+}

@@ -7,3 +7,9 @@ func OnOneCore(do func()) { do() }
 
 // StayOnCore does nothing.
 func StayOnCore() (release func()) { return func() {} }
+
+// LendCore returns a variable without effect.
+func LendCore() (variable string, release func()) { return "RAFTLAB_CORE=", func() {} }
+
+// HasLentCore returns false.
+func HasLentCore() bool { return false }

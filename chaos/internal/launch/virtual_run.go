@@ -77,7 +77,7 @@ func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Rec
 	}
 
 	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
-		if p.supervised() {
+		if p.supervised() || child.HasLentCore() {
 			defer child.StayOnCore()()
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
