@@ -171,7 +171,12 @@ func (m *snapshotManager) Read(s raft.Snapshot) (io.ReadCloser, error) {
 	if m.oneState {
 		m.frozen.Wait()
 	}
-	return m.store.Read(s)
+
+	state, err := m.store.Read(s)
+	if errors.Is(err, snapshot.ErrNotExist) {
+		m.node.logger.Info("snapshot not loaded: a newer one has replaced it", "index", s.Index)
+	}
+	return state, err
 }
 
 func (m *snapshotManager) publish(s raft.Snapshot) error {

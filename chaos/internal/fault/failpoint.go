@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
 
@@ -41,11 +42,10 @@ type failpoint struct{ before, during map[string]int }
 
 func (p *failpoint) Apply(ctx context.Context, i *Injection) error {
 	return eachEndpoint(ctx, i, "activate the failpoint of", func(node, endpoint string) error {
-		if _, err := gofail(ctx, i, http.MethodPut, endpoint, "", i.Fault.Word("terms")); err != nil {
-			return err
-		}
+		// The count comes first, because the node may reach the failpoint at once. gofail has none for an inactive failpoint.
 		p.before[node], _ = executed(ctx, i, endpoint)
-		return nil
+		_, err := gofail(ctx, i, http.MethodPut, endpoint, "", i.Fault.Word("terms"))
+		return err
 	})
 }
 
@@ -73,7 +73,7 @@ func (*failpoint) Heal(ctx context.Context, i *Injection) error {
 func (p *failpoint) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		f.MetAt(node, p.during[node] > p.before[node], "%s did not reach the failpoint", node)
-		f.Say("%s reached the failpoint %d times", node, p.during[node]-p.before[node])
+		f.Say("%s reached the failpoint %s", node, humanize.Count(p.during[node]-p.before[node], "time"))
 	}
 }
 

@@ -76,6 +76,7 @@ var (
 	_ harness.Snapshotter   = (*System)(nil)
 	_ harness.LogNamer      = (*System)(nil)
 	_ harness.Clocker       = (*System)(nil)
+	_ harness.Failpointer   = (*System)(nil)
 	_ harness.LogReader     = (*System)(nil)
 	_ harness.SessionKeeper = (*System)(nil)
 	_ harness.Specializer   = (*System)(nil)
@@ -320,6 +321,11 @@ func (s *System) Configuration(ctx context.Context, endpoint string) (harness.Co
 
 // clockPath is the route that reads and changes the clock of a node. It exists only if the node was started with --lab.
 const clockPath = "/__pyraft/lab/clock"
+
+// FailpointAddress returns the path of raftd-lab's failpoints. Its only one is apply, which delays the state machine.
+func (s *System) FailpointAddress(endpoint string) string {
+	return endpoint + "/__pyraft/lab/failpoints"
+}
 
 func (s *System) HasClock() bool { return !s.noLab }
 

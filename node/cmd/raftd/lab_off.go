@@ -2,14 +2,10 @@
 
 package main
 
-import (
-	"log/slog"
-
-	"raftlab/node/internal/kv"
-)
+import "log/slog"
 
 // labBuild is true in builds with the tag lab, which support the flag --lab. In other builds, options.validate refuses --lab,
 // so useLab is never called.
 const labBuild = false
 
-func (*hooks) useLab(*kv.Store, *slog.Logger) {}
+func (*hooks) useLab(bool, *slog.Logger) {}

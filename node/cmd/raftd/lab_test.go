@@ -62,3 +62,10 @@ func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
 		t.Error("the log of a node with --lab lacks the warning that clients can change the clock and read all writes")
 	}
 }
+
+func TestSmallLimitsNeedTheFlagLab(t *testing.T) {
+	out, err := command(t, "--lab-small-limits", "--data", "new")
+	if err == nil || !strings.Contains(out, "requires --lab") {
+		t.Errorf("raftd --lab-small-limits exited with %v and printed %s", err, out)
+	}
+}

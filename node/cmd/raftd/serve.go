@@ -219,15 +219,17 @@ func randomID() uint64 {
 
 // hooks has the parts of a node that the flag --lab replaces.
 type hooks struct {
-	machine node.StateMachine
-	clock   clock.Clock  // nil: the system clock
-	handler http.Handler // serves the routes for raftlab; nil without --lab
+	store       *kv.Store
+	machine     node.StateMachine
+	clock       clock.Clock   // nil: the system clock
+	handler     http.Handler  // serves the routes for raftlab; nil without --lab
+	retryWindow time.Duration // zero: the usual one
 }
 
 func newHooks(o options, store *kv.Store, logger *slog.Logger) hooks {
-	h := hooks{machine: store}
+	h := hooks{store: store, machine: store}
 	if o.lab {
-		h.useLab(store, logger)
+		h.useLab(o.smallLimits, logger)
 	}
 	return h
 }
@@ -281,8 +283,8 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 			handler.RefuseStream(w, r, status, reason)
 		},
 	})
-	store := newStore(o.heap, logger)
-	hooks := newHooks(o, store, logger)
+	hooks := newHooks(o, newStore(o.heap, logger), logger)
+	store := hooks.store
 	config := o.nodeConfig(directory, hooks)
 	config.Transport, config.Logger, config.Timings = peers, logger, timings.node()
 	config.Raft.Trace = oncePerMinute(func(sentence string) { logger.Info(sentence) })
@@ -297,7 +299,8 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
 		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
 		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics, o.tokenSources.invalidFiles), certificateMetrics(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
-		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats, HeldLevel: held,
+		RetryWindow: hooks.retryWindow,
+		Open:        o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats, HeldLevel: held,
 	})
 	if err != nil {
 		node.Stop()

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -53,6 +54,14 @@ func (d *Driver) diskBusy() bool {
 // proposals.
 const applyBacklogMax = 64 << 20
 
+// backlogMax returns applyBacklogMax, unless the state machine of raftd-lab asks for another limit.
+func backlogMax(machine any) uint64 {
+	if m, ok := machine.(interface{ BacklogMax() uint64 }); ok {
+		return cmp.Or(m.BacklogMax(), applyBacklogMax)
+	}
+	return applyBacklogMax
+}
+
 // unsavedMax is the maximum size in bytes of the commands that are queued for the leader's disk. A larger write could take longer
 // than an election timeout, and the leader would step down.
 const unsavedMax = 8 << 20
@@ -71,7 +80,7 @@ func (d *Driver) proposeHeld() {
 	if len(proposals) == 0 {
 		return
 	}
-	if d.submittedBytes-d.progress.Bytes > applyBacklogMax {
+	if d.submittedBytes-d.progress.Bytes > backlogMax(d.config.Machine) {
 		for _, p := range proposals {
 			p.Answer(Applied{}, ErrOverloaded)
 		}

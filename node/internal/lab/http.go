@@ -16,6 +16,7 @@ import (
 const (
 	clockPath  = "/__pyraft/lab/clock"
 	writesPath = "/__pyraft/lab/writes"
+	applyPath  = "/__pyraft/lab/failpoints/apply"
 )
 
 // Handler serves the HTTP routes for raftlab:
@@ -24,7 +25,8 @@ const (
 //	POST   /__pyraft/lab/clock?jump=-3s&offset=2s&rate=1.5       change the clock
 //	DELETE /__pyraft/lab/clock                                   set the clock to the time of the system clock
 //	GET    /__pyraft/lab/writes                                  the recorded writes
-func Handler(c *Clock, writes *WriteRecorder, logger *slog.Logger) http.Handler {
+//	PUT    /__pyraft/lab/failpoints/apply                        delay entries and loads of snapshots; see Failpoint
+func Handler(c *Clock, m *Machine, logger *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+clockPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, readingOf(c)) })
 	mux.HandleFunc("POST "+clockPath, func(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +46,8 @@ func Handler(c *Clock, writes *WriteRecorder, logger *slog.Logger) http.Handler 
 		logger.Warn("lab: clock reset to the system time")
 		reply(w, readingOf(c))
 	})
-	mux.HandleFunc("GET "+writesPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, recordOf(writes)) })
+	mux.HandleFunc("GET "+writesPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, recordOf(m.WriteRecorder)) })
+	m.beforeApply.register(mux, applyPath)
 	return mux
 }
 

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/julienschmidt/httprouter"
 )
@@ -32,6 +33,9 @@ func (s *Server) handle(router *httprouter.Router, method, path, route string, s
 	if openPaths[path] {
 		needs = checkHealth
 	}
+	if s.lab != nil {
+		serve = s.loggingFirstRequest(method, route, serve)
+	}
 	methods := []string{method}
 	if method == http.MethodGet {
 		methods = append(methods, http.MethodHead)
@@ -51,6 +55,17 @@ func (s *Server) handle(router *httprouter.Router, method, path, route string, s
 		})
 	}
 	s.routeNames = append(s.routeNames, method+" "+route)
+}
+
+// loggingFirstRequest tells raftlab that a route was used, so that it can list the others.
+func (s *Server) loggingFirstRequest(method, route string, serve func(*exchange, httprouter.Params) *failure) func(*exchange, httprouter.Params) *failure {
+	logOnce := sync.OnceFunc(func() { s.log.Info("lab: first request", "route", method+" "+route) })
+	return func(x *exchange, matched httprouter.Params) *failure {
+		if x.r.Method == method { // a HEAD leaves out most of a GET
+			logOnce()
+		}
+		return serve(x, matched)
+	}
 }
 
 // isReserved reports whether a decoded path belongs to a system route and not to a key. /%5f_pyraft/peers is also reserved,

@@ -60,6 +60,8 @@ type Config struct {
 	Clock node.Clock
 	// Lab serves the paths below /__pyraft/lab/ in raftd-lab, the build for tests. If Lab is nil, these paths do not exist.
 	Lab http.Handler
+	// RetryWindow replaces upkeep.RetryWindow in raftd-lab, unless it is zero.
+	RetryWindow time.Duration
 	// Tokens are required from clients and other nodes, in the header Authorization: Bearer TOKEN; default: none.
 	Tokens *Tokens
 	// Open lets a server without a token answer requests that arrive beyond loopback, and nodes that have a token. Every program that reaches
@@ -190,11 +192,14 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s.system, s.short = s.systemRoutes(), s.shortRoutes()
+	if s.lab != nil {
+		s.log.Info("lab: routes", "routes", s.routeNames)
+	}
 	common.hub = changes.NewHub(c.Store, c.LargeValuesMax, func(do func()) { go do() })
 	ctx, stop := context.WithCancel(context.Background())
 	s.stopBackground = stop
 	s.background.Go(func() { s.serving.run(ctx, c.Node) })
-	s.every(ctx, s.keepUp(ctx))
+	s.every(ctx, s.keepUp(ctx, c.RetryWindow))
 	s.every(ctx, s.guardWatches())
 	return s, nil
 }

@@ -36,10 +36,10 @@ func (s *Server) every(ctx context.Context, do func(now time.Time)) {
 
 // keepUp returns a function that proposes the commands that a leader owes. It uses the monotonic clock of the system and not Config.Clock,
 // which can jump.
-func (s *Server) keepUp(ctx context.Context) func(time.Time) {
+func (s *Server) keepUp(ctx context.Context, retryWindow time.Duration) func(time.Time) {
 	began := time.Now()
 	keeper := upkeep.Keeper{
-		Store: s.store, Now: func() time.Duration { return time.Since(began) },
+		Store: s.store, RetryWindow: retryWindow, Now: func() time.Duration { return time.Since(began) },
 		Leadership: func() upkeep.Leadership {
 			status := s.node.Status()
 			if status.Role == raft.Leader {

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"time"
 
 	"raftlab/node/internal/kv"
@@ -38,7 +39,7 @@ func (k *Keeper) dropTraces() []byte {
 		if !known {
 			first = ages.clock
 		}
-		if ages.clock-first >= RetryWindow {
+		if ages.clock-first >= cmp.Or(k.RetryWindow, RetryWindow) {
 			old = last
 		}
 		seen[last] = first

@@ -37,6 +37,8 @@ type Keeper struct {
 	// Now reads a monotonic clock of this node, with any origin.
 	Now        func() time.Duration
 	Leadership func() Leadership
+	// RetryWindow replaces the constant in tests, unless it is zero.
+	RetryWindow time.Duration
 
 	term   raft.Term     // for which the next three fields are valid
 	clock  time.Duration // the time for the store; it never goes back, and never runs faster than Now
