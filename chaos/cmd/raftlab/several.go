@@ -171,6 +171,9 @@ func executeRow(ctx context.Context, row *batch.Row, isCounted bool) (err error)
 // showTable prints the table, and writes its files.
 func showTable(stdout io.Writer, table batch.Table) error {
 	table.Print(stdout)
+	for _, route := range newlyUnsent(table) {
+		fmt.Fprintf(stdout, "not covered: no row has sent %s; send it from a workload, or list it in chaos/cmd/raftlab/suite.go\n", route)
+	}
 	for _, row := range table {
 		if row.Dir != "" && row.Verdict != chaos.Pass {
 			annotate(stdout, row.Dir)

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/host/carried"
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sets"
 	"raftlab/internal/virtual/overlay"
 )
 
@@ -35,6 +37,8 @@ type suiteRow struct {
 	nodes              int
 	// patient clients wait longer than the node does, so that they get its replies to the requests that have timed out.
 	patient bool
+	// smallLimits lets a short run reach the limits of raftd. Its guarantees of availability don't hold then.
+	smallLimits bool
 }
 
 // patience is above the default timeout of a request of raftd.
@@ -59,12 +63,17 @@ var substituteRows = []suiteRow{
 	{scenario: "kill-all", workload: "lease", nodes: 3},
 	{scenario: "leader-chain", workload: "transactions", nodes: 3},
 	{scenario: "isolated-node", workload: "lock", nodes: 3},
+	{scenario: "isolated-node", workload: "counter", nodes: 3},
+	{scenario: "isolated-node", workload: "bank", nodes: 3},
+	{scenario: "full-restart", workload: "sets", nodes: 3},
+	{scenario: "full-restart", workload: "ids", nodes: 3},
 }
 
 // virtualRows has the whole API and the Go client. A fault costs a fraction of the CPU time that it costs in containers, and each failed
 // request can be held against raftd's guarantees.
 var virtualRows = []suiteRow{
 	{scenario: "many-recoveries", workload: "trees", nodes: 3},
+	{scenario: "silent-peers", workload: "trees", nodes: 3},
 	{scenario: "many-handovers", workload: "trees", nodes: 3},
 	{scenario: "many-cuts", workload: "trees", nodes: 3, patient: true},
 	{scenario: "many-leaders", workload: "trees", nodes: 3},
@@ -79,6 +88,13 @@ var virtualRows = []suiteRow{
 	{scenario: "many-handovers", workload: "lease", nodes: 3},
 	{scenario: "many-crashes", workload: "lock", nodes: 3},
 	{scenario: "many-cuts", workload: "lock", nodes: 3},
+	{scenario: "slow-state-machine", workload: "sessions", nodes: 3, smallLimits: true},
+
+	// The adapter has its own methods for these workloads.
+	{scenario: "isolated-node", workload: "counter", nodes: 3},
+	{scenario: "isolated-node", workload: "bank", nodes: 3},
+	{scenario: "full-restart", workload: "sets", nodes: 3},
+	{scenario: "full-restart", workload: "ids", nodes: 3},
 
 	// Each of these steers a few leaders into one situation, with a tenth of the operations of a row above.
 	{scenario: "leader-chain", workload: "transactions", nodes: 3},
@@ -94,6 +110,23 @@ var virtualRows = []suiteRow{
 	{scenario: "compaction-crash", workload: "registers", nodes: 3},
 	{scenario: "interrupted-snapshot", workload: "registers", nodes: 3},
 	{scenario: "snapshot-conflict", workload: "registers", nodes: 3},
+}
+
+// unsentRoutes are the routes of raftd that no row sends, so that only the tests of package server cover them. If you add a route, send it
+// from a workload of a row, or list it here. Otherwise `make chaos` names it, and a test fails.
+var unsentRoutes = []string{
+	"GET /", "GET /robots.txt", "GET /__pyraft/view", "GET /__pyraft/live", "GET /v1/openapi.json", // pages and documents
+	"GET /livez", "GET /healthz", "GET /readyz/leader", "GET /metrics", "GET /v1/status", "GET /__pyraft/events", // for monitoring
+	"POST /v1/batch", // the Go client merges only concurrent calls, and each client of the lab has one at a time
+}
+
+// newlyUnsent returns the routes that neither a row has sent, nor unsentRoutes lists. Only the virtual part is meant to send all.
+func newlyUnsent(table batch.Table) []string {
+	hasVirtualPart := slices.ContainsFunc(table, func(row batch.Row) bool { return row.InSuite && row.Plan.Virtual() })
+	if !hasVirtualPart || table.Verdict() != chaos.Pass {
+		return nil
+	}
+	return sets.Except(table.UnsentRoutes(), unsentRoutes)
 }
 
 // suiteSeeds is the default of --sim-seeds in the suite.
@@ -207,6 +240,9 @@ func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
 	r.ExactNodes = true
 	if backend != "virtual" {
 		r.PorcupineSteps = porcupineSteps
+	}
+	if row.smallLimits {
+		r.NodeArgs = strings.TrimSpace(r.NodeArgs + " --lab-small-limits")
 	}
 	if row.patient {
 		r.OperationTimeout = cmp.Or(r.OperationTimeout, patience)

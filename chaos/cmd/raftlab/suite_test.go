@@ -10,8 +10,12 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/launch"
+	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/overlay"
+	"raftlab/linearizability"
 )
 
 func suiteOfProcesses(t *testing.T, noVirtualTime error) []batch.Request {
@@ -38,6 +42,37 @@ func TestEachRowOfTheSuiteHasItsOwnNameAndTheUsersSeedAndBug(t *testing.T) {
 			t.Errorf("%s has the seed %d and the bug %q, after the rows %v", r.Name, r.Plan.Schedule.Seed, r.Plan.Mutant, names)
 		}
 		names = append(names, r.Name)
+	}
+}
+
+func TestTheSuiteSendsEachOperationOfTheAdapter(t *testing.T) {
+	raftd := raftkv.New(raftkv.Options{})
+	defer raftd.Close()
+
+	for _, rows := range [][]suiteRow{virtualRows, slices.Concat(realTimeRows, substituteRows)} {
+		var sent []linearizability.Kind
+		for _, row := range rows {
+			w, _ := workload.Find(row.workload)
+			sent = slices.Concat(sent, w.Functions, w.Optional)
+		}
+		if unsent := sets.Except(raftd.Functions, sent); len(unsent) > 0 {
+			t.Errorf("no row sends %v", unsent)
+		}
+
+		for _, name := range launch.WorkloadNames() {
+			hasRow := slices.ContainsFunc(rows, func(row suiteRow) bool { return row.workload == name })
+			if len(raftd.KindsOf(name)) > 0 && !hasRow {
+				t.Errorf("the adapter has its own methods for the workload %s, but no row runs it", name)
+			}
+		}
+	}
+}
+
+func TestOnlyTheRowsInRealTimeGivePorcupineMoreSteps(t *testing.T) {
+	for _, r := range suiteOfProcesses(t, overlay.Supported()) {
+		if r.Plan.Virtual() != (r.Plan.PorcupineSteps == 0) {
+			t.Errorf("%s in %s gives porcupine %d steps", r.Name, r.Where, r.Plan.PorcupineSteps)
+		}
 	}
 }
 

@@ -48,7 +48,8 @@ type Row struct {
 	IsBrief bool          // the run was in a pod, which returns only the verdict and its reason
 	Output  string        // what the run printed, if it has no directory for its LogFile
 
-	story report.Story // of a failed run of a cluster
+	story  report.Story // of a failed run of a cluster
+	routes routes       // of a run of the suite
 }
 
 // NotRun returns the row of a request before its run. Its verdict keeps an interrupted table from saying PASS.
@@ -155,6 +156,9 @@ func (b Batch) perform(ctx context.Context, row *Row) {
 	row.Verdict = cmp.Or(row.Verdict, chaos.Unknown)
 	row.story = summary.StoryOfRun(row.Result, failure.Of(row.Result))
 	row.Opened = nil // the batch keeps all its rows
+	if row.InSuite && row.Dir != "" {
+		row.routes = readRoutes(row.Dir)
+	}
 }
 
 // needs decides which requests must still run.

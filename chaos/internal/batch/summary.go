@@ -21,6 +21,7 @@ type summaryPage struct {
 	Problems     []problem
 	Groups       []runGroup
 	Remarks      []remark
+	UnsentRoutes []string
 }
 
 type total struct{ Name, Value, Note string }
@@ -71,6 +72,7 @@ func (t Table) summary() summaryPage {
 	}
 
 	page.Groups = t.runGroups()
+	page.UnsentRoutes = t.UnsentRoutes()
 	for _, text := range t.remarks(Row.remarks) {
 		page.Remarks = append(page.Remarks, remark{text, t.links(t.withRemark(text))})
 	}

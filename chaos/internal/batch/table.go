@@ -151,6 +151,8 @@ var checkerNames = map[string]string{
 	"streams have all events in order": "event order",
 	"keys expire on time":              "TTL expiry",
 	"one holder at a time":             "lock safety",
+	"counter":                          "sum bounds",
+	"ids are unique":                   "uniqueness",
 }
 
 // checker names what checked the histories of the tries of one plan.

@@ -52,7 +52,7 @@ var tours = []Scenario{
 			at 15.5s disk-hang leader for 2s
 			end 18s`},
 	{Name: "many-power-cuts", Subject: "storage", tour: true,
-		Does: "nodes lose power in the middle of writes and snapshots, and disks fill up or fail",
+		Does: "nodes lose power in the middle of writes, snapshots and snapshot transfers, and disks fill up or fail",
 		load: bursts, lines: `
 			at 300ms power-cut all for 200ms
 			at 2s power-cut all keep=some for 200ms
@@ -62,7 +62,36 @@ var tours = []Scenario{
 			at 8s disk-full leader for 1.5s
 			at 10s disk-error leader for 900ms
 			at 12s clock-skew all up-to=1h for 1s
-			end 13.5s`},
+			at 13.5s partition follower for 2.5s
+			at 16.01s power-cut same before=fsync file=*.snap.tmp within=3s for 300ms
+			end 22s`},
+	// A power cut or a lasting partition closes no connection, so a peer that only waits never hears of it. A quiet period follows each, in
+	// which the nodes must serve again. many-power-cuts ends with the remaining case: the receiver of a snapshot goes silent.
+	{Name: "silent-peers", Subject: "network", tour: true,
+		Does: "the leader goes silent in the middle of forwarded writes and reads, of a snapshot transfer, and of a join, and its peers get no reset",
+		load: schedule.Load{Clients: 12, Keys: 3, Rate: 60, Calm: 15, AtLeader: 2, ValueSize: 4 << 10}, lines: `
+			at 300ms power-cut leader before=fsync file=*.wal for 100ms
+			at 11s crash follower for 3.5s
+			at 14.4s bandwidth leader rate=48KiB direction=out for 1.8s
+			at 16s partition same for 6s
+			at 23s delay leader delay=100ms for 1s
+			at 23.1s add all for 900ms
+			at 23.4s power-cut leader before=fsync for 100ms
+			end 25s`},
+	// The first leader of a cluster that the lab starts is n1. Its delayed snapshot reaches n3 during the transfer of the next leader.
+	{Name: "slow-state-machine", Subject: "snapshots", tour: true,
+		Does: "raftd's state machine stalls while snapshots of two leaders arrive, and then on the leader, whose backlog grows",
+		load: schedule.Load{Clients: 18, Keys: 6, Rate: 120, Calm: 60, AtLeader: 6, ValueSize: 512}, lines: `
+			at 200ms crash n3 for 1.8s
+			at 1.9s delay n3 from=n1 direction=in delay=500ms for 4s
+			at 2.2s failpoint n3 name=apply terms=1*sleep(1500) for 4s
+			at 4s transfer leader for 100ms
+			at 7s failpoint follower name=apply terms=1*sleep(6000) for 6s
+			at 7.1s partition same for 1.8s
+			at 9.8s partition same for 1.8s
+			at 11s transfer leader for 100ms
+			at 14s failpoint leader name=apply terms=1*sleep(2500) for 3s
+			end 19s`},
 	// The restart of the follower comes first, because it would cure a follower that an earlier transfer has left stuck.
 	{Name: "broken-snapshots", Subject: "snapshots", tour: true,
 		Does: "a follower needs a large snapshot, and the transfer is interrupted by killing the follower, killing the leader, and a reset",
