@@ -117,7 +117,6 @@ var virtualRows = []suiteRow{
 var unsentRoutes = []string{
 	"GET /", "GET /robots.txt", "GET /__pyraft/view", "GET /__pyraft/live", "GET /v1/openapi.json", // pages and documents
 	"GET /livez", "GET /healthz", "GET /readyz/leader", "GET /metrics", "GET /v1/status", "GET /__pyraft/events", // for monitoring
-	"POST /v1/batch", // the Go client merges only concurrent calls, and each client of the lab has one at a time
 }
 
 // newlyUnsent returns the routes that neither a row has sent, nor unsentRoutes lists. Only the virtual part is meant to send all.
