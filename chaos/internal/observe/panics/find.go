@@ -28,10 +28,10 @@ var threadName = regexp.MustCompile(`^Exception in thread ("[^"]*"|.*?:) `)
 
 // Find returns all reports of a log, in their order. A group of exceptions has one for each member.
 func Find(log string) []Report {
-	if reports := findListed(log); len(reports) > 0 {
-		return reports
-	}
-	return recoveredErrors(log)
+	listed := findListed(log)
+	reports := append(listed, recoveredErrors(log, listed)...)
+	slices.SortStableFunc(reports, func(a, b Report) int { return a.Offset - b.Offset })
+	return reports
 }
 
 func findListed(log string) (reports []Report) {

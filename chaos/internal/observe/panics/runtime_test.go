@@ -22,3 +22,23 @@ func TestARuntimeErrorIsAReportWithoutTheWordPanic(t *testing.T) {
 		t.Errorf("got the reports %+v", got)
 	}
 }
+
+func TestAnotherReportHidesNoRuntimeError(t *testing.T) {
+	const message = "runtime error: index out of range [3] with length 3"
+	got := Find("recovered: " + message + "\npanic: lost the quorum\n") // a declared exit excuses the panic
+	if len(got) != 2 || got[0].Message != message {
+		t.Errorf("got the reports %+v", got)
+	}
+}
+
+func TestARuntimeErrorInSeveralLinesIsOneReport(t *testing.T) {
+	const message = "runtime error: index out of range [3] with length 3"
+	for _, log := range []string{
+		"recovered: " + message + "\npanic: " + message + " [recovered]\n",
+		"recovered: " + message + "\ngoroutine 7 [running]:\n",
+	} {
+		if got := Find(log); len(got) != 1 {
+			t.Errorf("%q has the reports %+v", log, got)
+		}
+	}
+}
