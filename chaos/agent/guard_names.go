@@ -78,7 +78,7 @@ func (l lookups) kindOf(name string) nameKind {
 
 // isOwn is also true for reverse lookups, and for the names of loopback (RFC 6761, section 6.3).
 func (l lookups) isOwn(name string) bool {
-	isParent := func(domain string) bool { return strings.HasSuffix(name, "."+domain) }
+	isParent := func(domain string) bool { return strings.HasSuffix(name, "."+strings.ToLower(domain)) }
 	return !strings.Contains(name, ".") || slices.Contains(l.Names, name) || slices.ContainsFunc(l.Networks, isParent) ||
 		slices.ContainsFunc([]string{"in-addr.arpa", "ip6.arpa", "localhost"}, isParent)
 }

@@ -48,7 +48,7 @@ func outcome(t *testing.T, r resolution, d *decoys) string {
 func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 	const docker, podman, peer, upstream = "127.0.0.11", "10.1.0.1", "10.1.0.9", "192.0.2.53"
 	config := containers.Guard{Subnets: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24")}, Gateways: []netip.Addr{netip.MustParseAddr(podman)},
-		Networks: []string{"copy_default"}, Names: []string{"db", "app", "api.shop.test"}}
+		Networks: []string{"copy_default", "copy_backEnd"}, Names: []string{"db", "app", "api.shop.test"}}
 	names := newLookups(config, "nameserver 127.0.0.11\nnameserver 10.1.0.1\nsearch dns.podman Corp.Example.\n", new(decoys))
 
 	const a, aaaa, srv, txt, ptr = dnsmessage.TypeA, dnsmessage.TypeAAAA, dnsmessage.TypeSRV, dnsmessage.TypeTXT, dnsmessage.TypePTR
@@ -60,6 +60,7 @@ func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 		{docker, "db", a, "passes"},
 		{docker, "API.shop.test", a, "passes"},
 		{docker, "copy-db-1.copy_default", a, "passes"},
+		{docker, "copy-db-1.copy_backEnd", a, "passes"},
 		{podman, "db.dns.podman", a, "passes"},
 		{docker, "9.0.1.10.in-addr.arpa", ptr, "passes"},
 		{docker, "_grpclb._tcp.db", srv, "passes"},
