@@ -140,6 +140,9 @@ func (h HostAccess) RefuseBlocked(all []containers.Blocked) error {
 func Guard(project *types.Project, keepsPorts bool) (guard containers.Guard) {
 	for _, config := range project.AllServices() {
 		guard.Names = append(guard.Names, hostNamesOf(config)...)
+	}
+
+	for _, config := range project.Services { // at the port of a service that doesn't start, one of the user's servers may listen
 		for _, port := range config.Ports {
 			published, err := strconv.ParseUint(port.Published, 10, 16)
 			if err == nil && keepsPorts {

@@ -2,6 +2,7 @@ package projectcopy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -90,5 +91,14 @@ func TestThePrintedLinesNeedNoSecondOne(t *testing.T) {
 		if !strings.HasSuffix(fmt.Sprint(refusal), want) {
 			t.Errorf("got %v, want %s", refusal, want)
 		}
+	}
+}
+
+func TestOnlyThePortsOfTheCopyStayOpen(t *testing.T) {
+	t.Parallel()
+	const text = "services: {n1: {image: a, ports: ['9092:9092']}, db: {image: a, ports: ['5432:5432'], profiles: [debug]}}"
+	guard := Guard(load(t, map[string]string{"compose.yaml": text}), true)
+	if !slices.Equal(guard.Ports, []uint16{9092}) {
+		t.Errorf("the open ports are %v", guard.Ports)
 	}
 }
