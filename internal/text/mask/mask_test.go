@@ -104,6 +104,7 @@ func TestAParameterIsASecretByTheRuleForVariables(t *testing.T) {
 		"GET /get?key={key}&Auth=made-up-4711&x=1":           true,
 		"POST /set accessKey=made-up-4711&value={value}":     true,
 		`POST /set {"apiKey":"made-up-4711","key":"{key}"}`:  true,
+		"GET /get?key=made-up/{key}":                         false,
 		"GET /kv/{key}?bucket=made-up-4711":                  false,
 		"GET /kv/{key}?key_prefix=made-up-4711":              false,
 		`POST /set {"key":"made-up-4711","value":"{value}"}`: false,

@@ -34,8 +34,8 @@ var (
 		regexp.MustCompile(`\b(?:Bearer|Authorization: Basic) ([\w+/=.~-]{12,})`),
 	}
 
-	// parameter matches a part of a query or a form, or a field of JSON. Its groups are the two names, and the value.
-	parameter = regexp.MustCompile(`(?:[?&\s]([\w.-]+)=|"([\w.-]+)": ?")([^\s"'&#{}]+)`)
+	// parameter matches a part of a query or a form, or a field of JSON. Its groups are the two names, the value, and the start of a placeholder.
+	parameter = regexp.MustCompile(`(?:[?&\s]([\w.-]+)=|"([\w.-]+)": ?")([^\s"'&#{}]+)(\{?)`)
 
 	// tokenInURL matches a user without a password, as in https://TOKEN@host. Sentry, NATS and GitHub take a token in this place.
 	tokenInURL = regexp.MustCompile(`(\w+)://([^\s:/?#,@]+)(?::|:x-oauth-basic)?@`)
@@ -125,7 +125,7 @@ func (s *Set) AddPasswordsIn(text string) {
 	}
 
 	for _, match := range parameter.FindAllStringSubmatch(text, -1) {
-		isKeyOfData := match[2] == "key" // as in {"key": "order-17"}
+		isKeyOfData := match[2] == "key" || match[1] == "key" && match[4] != "" // as in {"key": "order-17"} and ?key=orders/{key}
 		if isSecretName(match[1]+match[2]) && !isKeyOfData {
 			s.addPassword(match[3])
 		}
