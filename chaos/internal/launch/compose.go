@@ -160,6 +160,9 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 
 	s.system = p.open("", "")
 	s.backend = backend
+	if p.Application() && !p.adapter.folder.DeclaresApplication() {
+		s.backend = withoutRaftd{Backend: backend, files: p.Compose}
+	}
 	s.startTimeout = adoptTimeout + ready
 	return nil
 }

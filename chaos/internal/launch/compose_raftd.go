@@ -1,7 +1,9 @@
 package launch
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,13 +29,40 @@ func isRaftdCluster(f *folder.Folder, profiles string) bool {
 	if !f.Application() || f.DeclaresApplication() {
 		return false
 	}
-	project, err := readFolder(f, profiles)
+	project, err := readFolder(f, cmp.Or(profiles, f.Flags["profile"]))
 	if err != nil { // the backend reports it
 		return false
 	}
 
 	fromClone, _ := nodesFromClone(project)
 	return len(fromClone) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), hasRaftdImage)
+}
+
+// withoutRaftd is the backend of an application that the user has not declared. It refuses the raftd nodes that isRaftdCluster could not
+// see, such as those of an image that had yet to be pulled or built.
+type withoutRaftd struct {
+	harness.Backend
+	files string // the value of --compose
+}
+
+func (b withoutRaftd) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
+	copied, err := b.Backend.Start(ctx, system, nodes, run)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.checkProject(ctx, docker.ProjectName(run.ID())); err != nil {
+		return nil, errors.Join(err, copied.Close(ctx))
+	}
+	return copied, nil
+}
+
+func (b withoutRaftd) checkProject(ctx context.Context, project string) error {
+	withRaftd, err := docker.RaftdProjects(ctx)
+	if err != nil || len(withRaftd[project]) == 0 {
+		return err
+	}
+	return usage("the project has raftd nodes, whose data the test of an application doesn't check; test them as a cluster with "+
+		"--system raftd --compose %s or, to test an application, add load, always or eventually to x-raftlab", b.files)
 }
 
 // sectionOfRaftd returns the x-raftlab in the compose files of a raftd cluster, or nil. Its fields that are flags have become flags.

@@ -150,6 +150,27 @@ func TestOnlyALoadOrAnInvariantMakesRaftdAnApplication(t *testing.T) {
 	}
 }
 
+func TestRaftdInTheProfileOfTheSectionIsACluster(t *testing.T) {
+	dir := raftdProject(t, "profile: cluster")
+	if err := os.WriteFile(filepath.Join(dir, "compose.override.yaml"), []byte("services: {n1: {profiles: [cluster]}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if p := planned(t, "default --system "+dir); p.Application() {
+		t.Errorf("got the plan\n%s", printed(p))
+	}
+}
+
+func TestAnUndeclaredApplicationIsRefusedIfItTurnsOutToRunRaftd(t *testing.T) {
+	runProjects(t)
+	for project, isRefused := range map[string]bool{"ours": true, "other": false} {
+		err := withoutRaftd{files: "compose.yaml"}.checkProject(t.Context(), project)
+		if errors.Is(err, control.ErrOption) != isRefused || err != nil && !isRefused {
+			t.Errorf("%s: got the error %v", project, err)
+		}
+	}
+}
+
 func TestTheFieldsOfARaftdClusterTakeEffect(t *testing.T) {
 	dir := raftdProject(t, "known: known.yml, workload: queue, environment: {A: b}, prepare: make")
 
