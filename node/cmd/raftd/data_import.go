@@ -62,7 +62,7 @@ func readExport(operands []string) (export, error) {
 		return export{}, misused("raftd import requires the output of raftd list --json, as a FILE or on stdin")
 	}
 
-	text, err := plaintext.Read(file)
+	text, err := plaintext.Reader{}.Read(file)
 	if err != nil {
 		return export{}, fmt.Errorf("%s: %w", file.Name(), err)
 	}

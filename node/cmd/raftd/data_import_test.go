@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
+	"raftlab/internal/text/plaintext"
 	"raftlab/node/client"
 	"raftlab/node/internal/kv"
 )
@@ -123,5 +124,19 @@ func TestABadExportIsRefusedWithItsLineBeforeAnyRequest(t *testing.T) {
 		if code != exitFailure || !strings.Contains(got, "line 2") || !strings.Contains(got, want) || !strings.Contains(got, "nothing was imported") {
 			t.Errorf("%.60s: exit code %d and %q, want an error in line 2 with %q", line, code, got, want)
 		}
+	}
+}
+
+func TestAnExportMayBeLargerThanAFileWithSettings(t *testing.T) {
+	t.Parallel()
+	var text strings.Builder
+	count := 0
+	for ; text.Len() <= plaintext.SettingsBytesMax; count++ {
+		fmt.Fprintf(&text, `{"key":"k%d","value":"%s"}`+"\n", count, strings.Repeat("x", 100_000))
+	}
+
+	keys, err := readExport([]string{saved(t, text.String())})
+	if err != nil || len(keys.entries) != count {
+		t.Errorf("got %d of %d keys, and the error %v", len(keys.entries), count, err)
 	}
 }
