@@ -191,6 +191,9 @@ func (op *Operation) hasRevision() bool {
 	return op.Input.Type != compactType && op.Input.Type != defragmentType
 }
 
+// emptyKeyError refuses a request before etcd proposes it (server/etcdserver/api/v3rpc/key.go).
+const emptyKeyError = "etcdserver: key is not provided"
+
 // Matters reports whether the operation shows or may change the store.
 func (op *Operation) Matters() bool {
 	switch op.Input.Type {
@@ -199,7 +202,7 @@ func (op *Operation) Matters() bool {
 	case rangeType:
 		return op.IsAnswered()
 	}
-	return true
+	return !strings.Contains(op.Output.Error, emptyKeyError)
 }
 
 // HasWritten reports whether the operation is a transaction whose response shows that it has raised the revision.
