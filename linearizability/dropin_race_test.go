@@ -373,6 +373,89 @@ func TestAStepThatModifiesItsStateFailsNoHistoryThatPorcupinePasses(t *testing.T
 	}
 }
 
+// listModel appends each input to a list, and compares each output with it. An operation with neither is idle.
+func listModel(initial []int, extend func(list []int, item int) []int) porcupine.Model {
+	return porcupine.Model{
+		Init:  func() any { return slices.Grow(slices.Clone(initial), 1000) },
+		Equal: equalItems,
+		Step: func(state, input, output any) (bool, any) {
+			if input != nil {
+				return true, extend(state.([]int), input.(int))
+			}
+			return output == nil || equalItems(state, output), state
+		},
+	}
+}
+
+func appendToCopy(list []int, item int) []int { return append(slices.Clip(list), item) }
+
+// reorderedAppends returns a correct history of a list: appends in turn, then three that overlap, and a read of them in the given order.
+// Idle operations before the read make porcupine slow to find that order.
+func reorderedAppends(inTurn int, order []int) (ops []porcupine.Operation) {
+	for at := int64(-2 * inTurn); at < 0; at += 2 {
+		ops = append(ops, porcupine.Operation{Input: 0, Call: at, Return: at + 1})
+	}
+	for item := 1; item <= 3; item++ {
+		ops = append(ops, porcupine.Operation{Input: item, Call: int64(item), Return: int64(20 + item)})
+	}
+	ops = append(ops, slices.Repeat([]porcupine.Operation{{Call: 25, Return: 26}}, 11)...)
+	return append(ops, porcupine.Operation{Output: append(make([]int, inTurn), order...), Call: 30, Return: 31})
+}
+
+func TestASharedSliceIsNoticedLateInAHistory(t *testing.T) {
+	model := listModel(nil, func(list []int, item int) []int { return append(list, item) })
+	model.Hash = func(state any) (hash uint64) {
+		for _, item := range state.([]int) {
+			hash = 4*hash + uint64(item)
+		}
+		return hash
+	}
+
+	for _, order := range [][]int{{1, 3, 2}, {2, 1, 3}, {3, 2, 1}} {
+		ops := reorderedAppends(300, order)
+		got, _ := CheckPorcupine(model, ops, 0)
+		if got != porcupine.Ok || !porcupine.CheckOperations(model, ops) {
+			t.Errorf("got %s for the order %v, want Ok from both checkers", got, order)
+		}
+	}
+}
+
+func TestEqualMayIgnoreWhatTheSetOfOperationsDetermines(t *testing.T) {
+	model := listModel(nil, appendToCopy)
+	model.Equal = func(a, b any) bool { return equalItems(a, b.([]int)[:len(a.([]int))]) }
+
+	ops := reorderedAppends(0, []int{3, 2, 1})
+	got, _ := CheckPorcupine(model, ops, 0)
+	if got != porcupine.Ok || !porcupine.CheckOperations(model, ops) {
+		t.Errorf("got %s, want Ok from both checkers", got)
+	}
+}
+
+func TestALogThatBeginsWithAnEntryGetsAtMostThreeTimesTheCalls(t *testing.T) {
+	list := []int{0}
+	var ops []porcupine.Operation
+	for at := int64(0); at < 5000; at += 10 { // the second reply overtakes the first
+		ops = append(ops, porcupine.Operation{Input: 1, Call: at, Return: at + 5}, porcupine.Operation{Input: 2, Call: at + 1, Return: at + 4})
+		list = append(list, 1, 2)
+		if at%100 == 90 {
+			ops = append(ops, porcupine.Operation{Output: slices.Clip(list), Call: at + 6, Return: at + 7})
+		}
+	}
+
+	calls := 0
+	model := listModel([]int{0}, func(list []int, item int) []int {
+		calls++
+		return appendToCopy(list, item)
+	})
+	porcupine.CheckOperations(model, ops)
+	theirs := calls
+	calls = 0
+	got, _ := CheckPorcupine(model, ops, 0)
+	if got != porcupine.Ok || calls > 3*theirs {
+		t.Errorf("got %s after %d calls, and porcupine needs %d", got, calls, theirs)
+	}
+}
+
 // panicOf returns the panic of a check as a text, or else its result.
 func panicOf(model porcupine.Model, ops []porcupine.Operation) (text string) {
 	defer func() { text = cmp.Or(text, fmt.Sprint(recover())) }()

@@ -80,7 +80,7 @@ func (r *race) follow(proposal []int) (order []int, ok bool) {
 // fit into the order. Otherwise they were not of this kind, and the search starts over.
 func (r *race) byLevels() {
 	for _, hasOptionalEnd := range []bool{true, false} {
-		var states witness
+		states := witness{maySort: r.initial > 0}
 		found := r.searchLevels(hasOptionalEnd, &states)
 		switch {
 		case found.Verdict == search.Pass:
@@ -88,7 +88,7 @@ func (r *race) byLevels() {
 		case states.isIntact():
 			r.finish(found.Verdict, found.Order)
 		}
-		if r.isOver || states.sawChange {
+		if r.isOver || states.sawChange() {
 			return
 		}
 	}
@@ -120,16 +120,20 @@ func (r *race) searchLevels(hasOptionalEnd bool, states *witness) search.Result 
 		p.Operations = r.withOptionalEnd(p.Operations)
 	}
 
+	var pairs skeptic
+	equal := p.Equal
+	p.Equal = func(a, b any) bool { return equal(a, b) && pairs.agrees(a, b) }
+
 	var paid int64
 	return search.Solve(p, func(steps, bytes int64) bool {
 		if steps > slowStepsPerOperation*reached {
 			r.enter(r.byOutputs)
 		}
-		work := levelWork*steps + leafWork*int64(states.leaves)
+		work := levelWork*steps + leafWork*int64(states.leaves()+pairs.leaves)
 		r.levelBytes = bytes
 		r.spend(work - paid)
 		paid = work
-		return !states.sawChange
+		return !states.sawChange()
 	})
 }
 
