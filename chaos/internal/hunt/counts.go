@@ -34,6 +34,8 @@ func (o *Outcome) word() string {
 		return string(verdict.Environment)
 	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, open):
 		return string(verdict.Unknown)
+	case o.Asks && (o.Verdict == verdict.Pass || o.Verdict == verdict.Fail):
+		return summary.Asks
 	case o.Verdict == verdict.Fail && len(o.Accepted) > 0:
 		return summary.Accepted
 	case o.Verdict == verdict.Fail:

@@ -44,6 +44,7 @@ type Outcome struct {
 	Expense    string          // empty unless the hunt has ended the run because it was too expensive
 	Overloaded bool            // the run is in real time and has not passed, and the lab has measured an overload of the machine
 	Busy       bool            // clients waited too long, but the machine was overloaded
+	Asks       bool            // the run has raised a question, which its Result no longer has: see verdict.Result.WithoutQuestions
 	Symptoms   failure.Failure // the symptoms that count for this system
 	Accepted   failure.Failure // the symptoms that known findings of a cluster have taken from these
 	Excuse     summary.Excuse  // of the long waits among them
@@ -93,6 +94,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 		o.Result, o.Err = s.launch(ctx, &o)
 		o.Elapsed = time.Since(began)
 
+		o.Asks = slices.ContainsFunc(o.Checks, verdict.Check.IsQuestion)
 		o.Result = o.DespiteOverload().WithoutQuestions()
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
 		o.Overloaded = o.Verdict != verdict.Pass && !exact && (!o.Overload.IsZero() || s.Overloaded())

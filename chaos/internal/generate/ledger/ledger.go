@@ -49,6 +49,7 @@ type account struct {
 type Tally struct {
 	Recovered  int           // with evidence, and all checks have passed
 	Unobserved int           // those of them in which the target has shown no sign of work
+	Asked      int           // those of them whose run has raised a question
 	Missed     int           // without evidence
 	Unjudged   int           // with a failure, or without a verdict
 	Took       time.Duration // the longest recovery that the lab has observed
@@ -74,6 +75,7 @@ type Result struct {
 	Outcome   Outcome
 	Took      time.Duration // of the recovery
 	Watched   time.Duration // from its heal to the end of the copy
+	Asks      bool          // its run has had an undeclared exit or reply, which any of the run's entries may have caused
 	NotJudged []OpenCheck
 }
 
@@ -114,6 +116,7 @@ const (
 	NoResult    Status = "no result"   // none of its tries had evidence and a verdict
 	NotReached  Status = "not reached" // in place of these two, for a scenario whose situation did not arise
 	NotObserved Status = "not observed"
+	Undeclared  Status = "undeclared" // in place of Passed, if a try has raised a question
 	Passed      Status = "passed"
 	Known       Status = "known" // it has failed only checks that the team has accepted
 	Suspected   Status = "suspected"
@@ -125,7 +128,7 @@ func (s Status) Word() string {
 	switch s {
 	case Untried, NotObserved:
 		return "not covered"
-	case NoResult, NotReached, Suspected:
+	case NoResult, NotReached, Undeclared, Suspected:
 		return "inconclusive"
 	}
 	return string(s)
@@ -146,6 +149,8 @@ func (t Tally) Status() Status {
 		return Suspected
 	case len(t.Known) > 0:
 		return Known
+	case t.Asked > 0:
+		return Undeclared
 	case t.Recovered > t.Unobserved:
 		return Passed
 	case t.Recovered > 0:
@@ -229,6 +234,9 @@ func (t *Tally) count(r Result) {
 	case Recovered:
 		t.Recovered++
 		t.Took = max(t.Took, r.Took)
+		if r.Asks {
+			t.Asked++
+		}
 	}
 }
 

@@ -210,20 +210,22 @@ func (l *listing) neediest(queue []ledger.Waiting) (neediest string) {
 	return neediest
 }
 
-// draw returns random faults if all entries have had their turn. It takes only those that have passed.
+// draw returns random faults if all entries have had their turn. It takes only those from which the application has recovered.
 func (l *listing) draw(ctx context.Context) *ledger.Plan {
 	isLate := !l.Space.Virtual && hunt.TimeLeft(ctx) < 2*(l.costs.start+l.costs.end)
 	if l.through() != ledger.ThroughAll || len(l.ledger.Queue(ledger.ThroughAll)) > 0 || isLate || l.CountReached() {
 		return nil
 	}
 
-	passed := sets.Filter(l.list.Entries, func(e ledger.Entry) bool { return l.Shard.Has(e) && l.ledger.Status(e.Name()) == ledger.Passed })
-	if len(passed) == 0 {
+	recovered := sets.Filter(l.list.Entries, func(e ledger.Entry) bool {
+		return l.Shard.Has(e) && slices.Contains([]ledger.Status{ledger.Passed, ledger.Undeclared}, l.ledger.Status(e.Name()))
+	})
+	if len(recovered) == 0 {
 		return nil
 	}
 	l.Drawn++
 	l.draws++
-	plan := l.list.Draw(l.Seed+l.Shard.FirstSeed()+l.draws, passed)
+	plan := l.list.Draw(l.Seed+l.Shard.FirstSeed()+l.draws, recovered)
 	l.ledger.List(plan.Entries()...)
 	return plan
 }

@@ -244,7 +244,7 @@ func resultOf(e begunEntry, o *hunt.Outcome, complete bool) ledger.Result {
 	seen := o.Application
 	healed := slices.MaxFunc(e.faults, func(a, b fault.Record) int { return cmp.Compare(a.HealedAt, b.HealedAt) }).HealedAt
 	recovery, recovered := recoveryAfter(e, seen)
-	result := ledger.Result{Took: recovery.Took, Watched: seen.Ended - healed}
+	result := ledger.Result{Took: recovery.Took, Watched: seen.Ended - healed, Asks: o.Asks}
 
 	lacksEvidence := func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }
 	isBlurred := func(t steps.Trial) bool { return e.has(t.Number) && (t.Overtaken || t.Cut) }

@@ -335,6 +335,20 @@ func TestADoubtSurvivesTheSummaryOfAPod(t *testing.T) {
 	}
 }
 
+func TestARunWithAnUndeclaredReplyAndItsScenarioDoNotCountAsPassed(t *testing.T) {
+	s, dir, _ := hunted(t, healthy, demandingList, changingRuns(func(_ schedule.Schedule, r *verdict.Result) error {
+		r.Verdict = verdict.Unknown
+		r.Checks = append(r.Checks, verdict.Check{Name: checklist.Replies, Verdict: verdict.Unknown})
+		r.Undeclared = []declare.Missing{{Why: "status 200 maybe", Field: declare.UnknownReplies, Items: []string{"200"}}}
+		return nil
+	}))
+
+	hasNoPass := s.Runs[string(verdict.Pass)] == 0 && strings.HasPrefix(s.Scenarios.Extent(), "0 of ")
+	if !hasNoPass || s.Runs[summary.Asks] == 0 || len(s.Scenarios.Rest()) > 0 {
+		t.Errorf("the runs are %v:\n%s", s.Runs, read(t, dir, summary.PageFile))
+	}
+}
+
 func TestAHuntGoesOnAfterUndeclaredRepliesAndAsksAboutAllInOneLine(t *testing.T) {
 	runs := 0
 	s, dir, _ := hunted(t, healthy, fiveRuns, changingRuns(func(_ schedule.Schedule, r *verdict.Result) error {

@@ -130,7 +130,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 
 	evidence, reached := r.Reached(o.Run.Load, o.Faults)
 	outcome := outcomeOf(o, reached)
-	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome}}})
+	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome, Asks: o.Asks}}})
 	delete(l.running, seed)
 
 	r.withoutWrite = max(r.withoutWrite, o.WithoutWrite)

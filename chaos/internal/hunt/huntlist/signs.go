@@ -22,6 +22,7 @@ var signs = []sign{
 	{ledger.Suspected, "fail?", "inconclusive (a check failed, but this fault is not confirmed as the cause)", "doubtful"},
 	{ledger.Known, "known", "failed with a known finding", "doubtful"},
 	{ledger.NotObserved, "ok?", "not covered (no check failed, but the service shows no activity)", "doubtful"},
+	{ledger.Undeclared, "ask", "inconclusive (the run had an undeclared exit or reply)", "doubtful"},
 	{ledger.NotReached, "?", "inconclusive (the scenario's situation did not occur)", "doubtful"},
 	{ledger.NoResult, "?", "inconclusive (for example, the connection was idle or the message was never sent)", "doubtful"},
 }

@@ -35,7 +35,7 @@ func (s *Summary) Conclude() {
 }
 
 func (s *Summary) judgedRuns() int {
-	return s.Runs[string(verdict.Pass)] + s.Runs[Partly] + s.Runs[Slow] + s.Runs[Accepted] + s.Runs[string(verdict.Fail)]
+	return s.Runs[string(verdict.Pass)] + s.Runs[Partly] + s.Runs[Slow] + s.Runs[Accepted] + s.Runs[Asks] + s.Runs[string(verdict.Fail)]
 }
 
 func (s *Summary) decide() (verdict.Verdict, string) {

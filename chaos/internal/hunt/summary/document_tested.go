@@ -137,6 +137,7 @@ var outcomes = []struct{ word, onConsole, means string }{
 	{Partly, "inconclusive", "no check failed, but a fault was unverified or affected no client; on its own, the run would be UNKNOWN"},
 	{Slow, "had an expected stall", "the cluster or a follower stalled, but the system does not guarantee availability"},
 	{Accepted, "showed only known findings", "all violations are covered by known findings"},
+	{Asks, "had an undeclared exit or reply", "an exit or a reply is undeclared; the hunt goes on, and ends with the line to add"},
 	{string(verdict.Fail), "failed", "a violation"},
 	{string(verdict.Unknown), "had no verdict", "a check was inconclusive, or a stall may not be the system's fault"},
 	{string(verdict.Environment), "failed to execute", "the lab could not execute the run"},
@@ -150,6 +151,8 @@ func OutcomeWord(key string) string {
 		return "INCONCLUSIVE"
 	case Slow:
 		return "EXPECTED"
+	case Asks:
+		return string(verdict.Unknown)
 	case Stopped:
 		return "NOT COVERED"
 	}

@@ -42,6 +42,8 @@ func noteOf(c huntlist.Cell) string {
 		return humanize.List(c.Failed)
 	case ledger.Known:
 		return humanize.List(c.Known)
+	case ledger.Undeclared:
+		return "a run had an undeclared exit or reply"
 	case ledger.Suspected:
 		return "a stall was neither confirmed nor ruled out"
 	}

@@ -132,6 +132,7 @@ const (
 	Partly   = "PARTLY" // see swarm.Partly; the summary counts only the faults with evidence
 	Slow     = "SLOW"   // the verdict FAIL for availability, which the system does not promise
 	Accepted = "KNOWN"  // the verdict FAIL, but known findings accept all its symptoms
+	Asks     = "ASKS"   // only a declaration of the user can let it pass
 	Stopped  = "STOPPED"
 )
 

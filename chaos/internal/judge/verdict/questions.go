@@ -69,10 +69,15 @@ func (j *judge) mayLackSuccesses(s sighting) bool {
 	return j.Question != nil && !s.outcome.Is(Safety) && s.outcome.Name != checklist.Converged
 }
 
+// IsQuestion reports whether askQuestions has added the check.
+func (c Check) IsQuestion() bool {
+	return c.Name == checklist.Replies || c.Name == checklist.ServiceExits
+}
+
 // WithoutQuestions returns the result as if the user had answered its questions. A hunt goes on with this result, because a later run may
 // prove a violation, and asks all that is Undeclared at its end.
 func (r Result) WithoutQuestions() Result {
-	others := sets.Filter(r.Checks, func(c Check) bool { return c.Name != checklist.Replies && c.Name != checklist.ServiceExits })
+	others := sets.Filter(r.Checks, func(c Check) bool { return !c.IsQuestion() })
 	if len(others) == len(r.Checks) {
 		return r
 	}

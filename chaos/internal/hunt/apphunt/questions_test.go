@@ -1,0 +1,55 @@
+package apphunt
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/declare"
+)
+
+// withExits gives each copy of the application an undeclared exit.
+func (a *app) withExits(h *hunt.Hunt, _ *swarm.Subject) {
+	h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+		r, err := a.guided(ctx, file, out, guide)
+		r.Verdict = verdict.Worst(r.Verdict, verdict.Unknown)
+		r.Checks = append(r.Checks, verdict.Check{Name: checklist.ServiceExits, Verdict: verdict.Unknown})
+		r.Undeclared = []declare.Missing{{Why: "worker exited with code 1", Field: "exits", Patterns: []string{"^worker"}}}
+		return r, err
+	}
+}
+
+func TestNoEntryPassesInACopyWithAnUndeclaredExit(t *testing.T) {
+	a := newApp()
+	s, dir := a.hunt(t, a.withExits)
+
+	wantResult(t, s, verdict.Unknown)
+	if s.Runs[string(verdict.Pass)] > 0 || s.Runs[summary.Asks] == 0 || !strings.Contains(s.Reason, "; 0 of ") {
+		t.Errorf("the runs are %v, and the last line is: %s", s.Runs, s.Reason)
+	}
+	for entry, status := range statusesOf(s) {
+		if status != ledger.Undeclared {
+			t.Errorf("%s is %q", entry, status)
+		}
+	}
+	for name, result := range testsOf(t, dir) {
+		if result == "pass" {
+			t.Errorf("%s passes in junit.xml", name)
+		}
+	}
+}
+
+func TestAnUndeclaredExitHidesNoFailureOfAnotherService(t *testing.T) {
+	a := newApp().failing(after(killOfDB), apiWorks)
+	s, _ := a.hunt(t, a.withExits)
+	if s.Verdict != verdict.Fail {
+		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
