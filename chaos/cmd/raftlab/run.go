@@ -112,16 +112,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	}
 	sayThatClusterIsUntested(stdout, plans[0])
 	if f.DryRun {
-		for _, p := range plans {
-			if err := cmp.Or(launch.CheckOut(p.Out), p.DryRun(context.Background())); err != nil {
-				return err
-			}
-			if err := printCopy(context.Background(), stdout, "# ", p); err != nil {
-				return err
-			}
-			p.Print(stdout)
-		}
-		return nil
+		return printPlans(stdout, f.Out, plans)
 	}
 
 	if hasFile && slices.ContainsFunc(plans, func(p *launch.Plan) bool { return retest.HasNumbers(p.Schedule) }) {
@@ -149,6 +140,24 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 		fmt.Fprintf(stdout, "next    %s\n", huntAfter(f))
 	}
 	return exit{code: result.ExitCode}
+}
+
+// printPlans is the dry run. It refuses what the runs would refuse.
+func printPlans(stdout io.Writer, out string, plans []*launch.Plan) error {
+	if err := launch.CheckOut(out); err != nil {
+		return err
+	}
+
+	for _, p := range plans {
+		if err := p.DryRun(context.Background()); err != nil {
+			return err
+		}
+		if err := printCopy(context.Background(), stdout, "# ", p); err != nil {
+			return err
+		}
+		p.Print(stdout)
+	}
+	return nil
 }
 
 // huntAfter returns the command that hunts in the system of a run, with the flags that say how it starts and what it promises.

@@ -158,12 +158,13 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	}
 
 	if f.DryRun {
+		var plans []*launch.Plan
 		for _, r := range requests {
 			if r.Skipped == "" {
-				r.Plan.Print(stdout)
+				plans = append(plans, r.Plan)
 			}
 		}
-		return nil
+		return printPlans(stdout, f.Out, plans)
 	}
 
 	requests = batch.Repeated(requests, f.Count, seedingOf(f.Seed))

@@ -71,11 +71,23 @@ func (composeBackend) checkFlags(f *Flags) error {
 	case notANumber == nil:
 		return usage("--nodes %d must be a list of services, such as db1,db2,db3, because the nodes belong to a compose project", n)
 	default:
-		f.Services = strings.Join(composefile.Names(f.nodes), ",")
+		if err := f.readServices(); err != nil {
+			return err
+		}
 	}
 	if !hasAdapter {
 		f.System = "" // the client program executes all operations
 	}
+	return nil
+}
+
+// readServices takes --nodes as services of a compose project.
+func (f *Flags) readServices() error {
+	names := composefile.Names(f.nodes)
+	if err := composefile.RefuseRepeated(names); err != nil {
+		return usage("%w", err)
+	}
+	f.Services = strings.Join(names, ",")
 	return nil
 }
 

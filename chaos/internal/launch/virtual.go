@@ -23,7 +23,6 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
-	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/carried"
@@ -127,7 +126,7 @@ func (b virtualBackend) checkFlags(f *Flags) error {
 		return b.ownNodes.checkFlags(f)
 	}
 	if f.given("nodes") {
-		f.Services = strings.Join(composefile.Names(f.nodes), ",")
+		return f.readServices()
 	}
 	return nil
 }

@@ -27,6 +27,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
@@ -136,10 +137,8 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if noFile == noProject || o.RunID == "" || o.AgentImage == "" {
 		return nil, errors.New("compose: Start needs a file or a project, a run id and an agent image")
 	}
-	for i, name := range o.Nodes { // a repeated name is usually a typing error for another node
-		if slices.Contains(o.Nodes[:i], name) {
-			return nil, fmt.Errorf("compose: %w: --nodes %s names %s twice", control.ErrOption, strings.Join(o.Nodes, ","), name)
-		}
+	if err := composefile.RefuseRepeated(o.Nodes); err != nil {
+		return nil, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 
 	c := &Cluster{project: o.Project, runID: o.RunID, options: o}

@@ -137,3 +137,13 @@ func Inactive(p *types.Project) string {
 
 // Names splits a list whose elements are separated by commas or spaces.
 func Names(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+// RefuseRepeated returns an error if a list of nodes has a name twice, which is usually a typing error for another node.
+func RefuseRepeated(nodes []string) error {
+	for i, name := range nodes {
+		if slices.Contains(nodes[:i], name) {
+			return fmt.Errorf("--nodes %s names %s twice", strings.Join(nodes, ","), name)
+		}
+	}
+	return nil
+}
