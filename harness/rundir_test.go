@@ -60,6 +60,9 @@ func TestRunDirectoriesHaveUniqueNamesAndLinksToTheLatest(t *testing.T) {
 	}
 }
 
+// clientPackages are raftd's Go client and the definitions that it shares with the server.
+var clientPackages = []string{"client", "internal/lockqueue", "internal/putbatch", "internal/sharedwatch", "internal/timeout"}
+
 // Package harness must not import a Docker client, so that programs that use package harness do not depend on Docker.
 // Package harness must not import raftd either, because it tests any store. The agent, which injects faults in containers,
 // must not import package harness.
@@ -79,7 +82,7 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 		}
 		for dependency := range strings.FieldsSeq(string(out)) {
 			for _, forbidden := range c.forbidden {
-				isOfClient := slices.Contains([]string{"raftlab/node/client", "raftlab/node/internal/lockqueue", "raftlab/node/internal/timeout"}, dependency)
+				isOfClient := slices.Contains(clientPackages, strings.TrimPrefix(dependency, "raftlab/node/"))
 				if c.packages[0] == "raftlab/harness" && isOfClient { // raftkv tests the client, which imports nothing of the server
 					continue
 				}
