@@ -17,6 +17,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/host/ownname"
 )
 
 // This file is the life of a cluster in testcontainers: its network, and the creation, start, stop, restart and removal of its nodes.
@@ -31,7 +32,7 @@ func (c *Cluster) createNetwork(ctx context.Context) (err error) {
 	})
 	if err != nil && strings.Contains(err.Error(), "reaper") { // testcontainers has no type for this error
 		return fmt.Errorf("docker: testcontainers can't start Ryuk, its cleanup container; make its image available, "+
-			"or set %s=true and run `raftlab clean` after a killed test: %w", ryukSwitch, errors.Unwrap(err))
+			"or set %s=true and run `%s clean` after a killed test: %w", ryukSwitch, ownname.Command(), errors.Unwrap(err))
 	}
 	if err != nil {
 		return err
