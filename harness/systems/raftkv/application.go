@@ -37,6 +37,7 @@ type application struct {
 	contenders atomic.Int32         // running calls of contend
 	current    atomic.Pointer[call] // nil between operations
 	leases     leaseLedger
+	detours    detours
 	violation  atomic.Pointer[string] // the first that no result has reported yet
 }
 
@@ -160,6 +161,7 @@ func (a *application) dial(ctx context.Context, _, address string) (net.Conn, er
 	}
 
 	node := a.nodes[address]
+	a.detours.try(node)
 	conn, err := a.connect(ctx, node)
 	if err != nil {
 		return nil, err

@@ -121,6 +121,7 @@ func (a *application) begin(node string, request *http.Request) *exchange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.asked = node
+	a.detours.try(node)
 	if c.concerns(request) {
 		x.call = c
 		x.mishap = c.script.next()
@@ -149,6 +150,7 @@ func (c *call) checkRetry(x *exchange) {
 
 // observe checks the reply of a node, and notes what the client can learn from it. The body may be incomplete.
 func (a *application) observe(x *exchange, reply *http.Response, body []byte) {
+	a.detours.hear(x.node)
 	isStandIn := x.mishap.request == dropped || x.mishap.request == delayed
 	if isStandIn || x.request.Method == http.MethodHead {
 		return

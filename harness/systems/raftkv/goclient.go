@@ -42,6 +42,7 @@ func (r *request) viaGoClient(ctx context.Context, mayFail bool) linearizability
 	c, calling := app.newCall(ctx, r.Writes(), s)
 	err = r.settle(r.invoke(calling, app.client))
 	c.end(ctx)
+	app.report(app.detours.endCall(err == nil && r.reply.Route != watchRoute))
 
 	if r.result.Index == 0 { // only a watch tells its index
 		r.result.Index, r.result.Term = c.position()
@@ -184,9 +185,12 @@ func (r *request) invokeRead(ctx context.Context, c *raftd.Client, step calls.St
 	return r.tell(err, oneKey(step.Key, itemOf(value)))
 }
 
+// watchRoute chooses its node apart from the other calls.
+const watchRoute = "Client.Watch"
+
 // invokeWatch reads keys as the first event of a watch.
 func (r *request) invokeWatch(ctx context.Context, c *raftd.Client, step calls.Step) error {
-	r.reply.Route = "Client.Watch"
+	r.reply.Route = watchRoute
 	watch := c.Watch
 	if step.Do == calls.Get {
 		watch = c.WatchKey
