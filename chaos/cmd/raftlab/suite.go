@@ -89,6 +89,8 @@ var virtualRows = []suiteRow{
 	{scenario: "many-crashes", workload: "lock", nodes: 3},
 	{scenario: "many-cuts", workload: "lock", nodes: 3},
 	{scenario: "slow-state-machine", workload: "sessions", nodes: 3, smallLimits: true},
+	{scenario: "unreachable-leader", workload: "trees", nodes: 3},
+	{scenario: "unread-log", workload: "registers", nodes: 3},
 
 	// The adapter has its own methods for these workloads.
 	{scenario: "isolated-node", workload: "counter", nodes: 3},

@@ -322,7 +322,7 @@ func (s *System) Configuration(ctx context.Context, endpoint string) (harness.Co
 // clockPath is the route that reads and changes the clock of a node. It exists only if the node was started with --lab.
 const clockPath = "/__pyraft/lab/clock"
 
-// FailpointAddress returns the path of raftd-lab's failpoints. Its only one is apply, which delays the state machine.
+// FailpointAddress returns the path of raftd-lab's failpoints: apply delays the state machine, and log the writes to stderr.
 func (s *System) FailpointAddress(endpoint string) string {
 	return endpoint + "/__pyraft/lab/failpoints"
 }

@@ -2,10 +2,15 @@
 
 package main
 
-import "log/slog"
+import (
+	"io"
+	"log/slog"
+)
 
 // labBuild is true in builds with the tag lab, which support the flag --lab. In other builds, options.validate refuses --lab,
 // so useLab is never called.
 const labBuild = false
+
+func logOutput(stderr io.Writer) io.Writer { return stderr }
 
 func (*hooks) useLab(bool, *slog.Logger) {}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"io"
 	"log/slog"
 
 	"raftlab/node/internal/kv"
@@ -10,6 +11,12 @@ import (
 )
 
 const labBuild = true
+
+// beforeLog belongs to the process, because the logger exists before the node.
+var beforeLog lab.Failpoint
+
+// logOutput lets raftlab block the writes to stderr.
+func logOutput(stderr io.Writer) io.Writer { return beforeLog.Before(stderr) }
 
 // useLab replaces the clock and the state machine of the node, so that raftlab can change the clock and read all writes over
 // HTTP.
@@ -24,5 +31,5 @@ func (h *hooks) useLab(smallLimits bool, logger *slog.Logger) {
 	machine := lab.NewMachine(h.store, smallLimits, logger)
 	h.machine = machine
 	h.clock = clock
-	h.handler = lab.Handler(clock, machine, logger)
+	h.handler = lab.Handler(clock, machine, &beforeLog, logger)
 }

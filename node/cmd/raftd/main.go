@@ -153,7 +153,7 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	logger, lines := o.logger(stderr)
+	logger, lines := o.logger(logOutput(stderr))
 	defer lines.Close()
 	o.heap = limitHeap(o.memory, logger)
 	for _, w := range append(o.warnings, o.loweredFlags(o.measuredLimits())...) {

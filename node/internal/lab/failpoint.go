@@ -26,6 +26,19 @@ func (f *Failpoint) pass() {
 	}
 }
 
+// Before returns a writer that passes the failpoint before each write to w.
+func (f *Failpoint) Before(w io.Writer) io.Writer { return delayedWriter{w, f} }
+
+type delayedWriter struct {
+	to        io.Writer
+	failpoint *Failpoint
+}
+
+func (w delayedWriter) Write(b []byte) (int, error) {
+	w.failpoint.pass()
+	return w.to.Write(b)
+}
+
 var sleepTerms = regexp.MustCompile(`^(?:(\d{1,9})\*)?sleep\((\d{1,6})\)$`)
 
 // register adds the routes of the failpoint at a path.

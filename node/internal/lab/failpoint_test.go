@@ -17,7 +17,7 @@ func TestTheFailpointDelaysAsManyEntriesAsItsTermsSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logger := slog.New(slog.DiscardHandler)
 		m := NewMachine(kv.New(), false, logger)
-		h := Handler(NewClock(), m, logger)
+		h := Handler(NewClock(), m, new(Failpoint), logger)
 
 		for i, c := range []struct {
 			method, terms string
@@ -39,6 +39,21 @@ func TestTheFailpointDelaysAsManyEntriesAsItsTermsSay(t *testing.T) {
 			if w.Code != c.status || time.Since(began) != c.delay {
 				t.Errorf("%s %s: got the status %d and a delay of %v", c.method, c.terms, w.Code, time.Since(began))
 			}
+		}
+	})
+}
+
+func TestTheFailpointOfTheLogDelaysALine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var beforeLog Failpoint
+		h := Handler(NewClock(), NewMachine(kv.New(), false, nil), &beforeLog, slog.New(slog.DiscardHandler))
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPut, logPath, strings.NewReader("sleep(300)")))
+
+		var written strings.Builder
+		began := time.Now()
+		beforeLog.Before(&written).Write([]byte("line"))
+		if written.String() != "line" || time.Since(began) != 300*time.Millisecond {
+			t.Errorf("wrote %q after %v", &written, time.Since(began))
 		}
 	})
 }

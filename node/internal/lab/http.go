@@ -17,6 +17,7 @@ const (
 	clockPath  = "/__pyraft/lab/clock"
 	writesPath = "/__pyraft/lab/writes"
 	applyPath  = "/__pyraft/lab/failpoints/apply"
+	logPath    = "/__pyraft/lab/failpoints/log"
 )
 
 // Handler serves the HTTP routes for raftlab:
@@ -26,7 +27,8 @@ const (
 //	DELETE /__pyraft/lab/clock                                   set the clock to the time of the system clock
 //	GET    /__pyraft/lab/writes                                  the recorded writes
 //	PUT    /__pyraft/lab/failpoints/apply                        delay entries and loads of snapshots; see Failpoint
-func Handler(c *Clock, m *Machine, logger *slog.Logger) http.Handler {
+//	PUT    /__pyraft/lab/failpoints/log                          delay the writes to stderr, as a full pipe does
+func Handler(c *Clock, m *Machine, beforeLog *Failpoint, logger *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+clockPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, readingOf(c)) })
 	mux.HandleFunc("POST "+clockPath, func(w http.ResponseWriter, r *http.Request) {
@@ -48,6 +50,7 @@ func Handler(c *Clock, m *Machine, logger *slog.Logger) http.Handler {
 	})
 	mux.HandleFunc("GET "+writesPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, recordOf(m.WriteRecorder)) })
 	m.beforeApply.register(mux, applyPath)
+	beforeLog.register(mux, logPath)
 	return mux
 }
 

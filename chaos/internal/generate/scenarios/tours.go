@@ -92,6 +92,17 @@ var tours = []Scenario{
 			at 11s transfer leader for 100ms
 			at 14s failpoint leader name=apply terms=1*sleep(2500) for 3s
 			end 19s`},
+	// The sleep outlasts its fault, because no node has to serve during a failpoint. Each node logs its first snapshot.
+	{Name: "unread-log", Subject: "general", tour: true,
+		Does: "raftd's writes to stderr block, as if nothing read the pipe; the nodes must keep serving",
+		load: schedule.Load{Clients: 10, Keys: 4, Rate: 60, Calm: 30}, lines: `
+			at 200ms failpoint all name=log terms=1*sleep(12000) for 3s
+			end 13s`},
+	{Name: "unreachable-leader", Subject: "network", tour: true,
+		Does: "clients cannot reach the leader, although the other nodes can",
+		load: schedule.Load{Clients: 12, Keys: 3, Rate: 30}, lines: `
+			at 1s client-cut leader for 12s
+			end 13.5s`},
 	// The restart of the follower comes first, because it would cure a follower that an earlier transfer has left stuck.
 	{Name: "broken-snapshots", Subject: "snapshots", tour: true,
 		Does: "a follower needs a large snapshot, and the transfer is interrupted by killing the follower, killing the leader, and a reset",
