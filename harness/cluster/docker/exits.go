@@ -36,6 +36,9 @@ type exitWatch struct {
 // lookBack is the time before the watch from which it wants the events that the engine still has: the start of the cluster.
 const lookBack = 5 * time.Minute
 
+// podmanDie is the only name by which the filters of Podman 4.3 know the event "die", although its stream reports it as "die".
+const podmanDie = "died"
+
 // death is the event "die" of a node.
 type death struct {
 	node, container string
@@ -78,7 +81,7 @@ func (c *Containers) watchExits(ctx context.Context) {
 }
 
 func (c *Containers) followDeaths(ctx context.Context, w *exitWatch) error {
-	filters := client.Filters{}.Add("type", "container").Add("event", "die", "kill")
+	filters := client.Filters{}.Add("type", "container").Add("event", "die", podmanDie, "kill")
 	stream := c.engine.api.Events(ctx, client.EventsListOptions{Since: timestamp(w.began.Add(-lookBack)), Filters: filters})
 	for {
 		select {

@@ -235,7 +235,7 @@ func (e *engine) killedBetween(ctx context.Context, id, from, to string) (killed
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	found := e.api.Events(ctx, client.EventsListOptions{Since: from, Until: to,
-		Filters: client.Filters{}.Add("container", id).Add("event", "die", "oom")})
+		Filters: client.Filters{}.Add("container", id).Add("event", "die", podmanDie, "oom")})
 	for {
 		select {
 		case event := <-found.Messages:
