@@ -113,7 +113,7 @@ func TestAKnownFindingOfAnEarlierReleaseWithSeveralFaultsStaysKnown(t *testing.T
 	})
 }
 
-// No store keeps this bound, so the hunt finds a stall. Only a stall gives known.yml the version 4.
+// No store keeps this bound, so the hunt finds a stall. Before level8, only a stall gives known.yml the version 4.
 const huntStalls = "hunt --system . --backend virtual --served-within 100ms --count 1 --for 20m --parallel 1 --seed 1"
 
 var stallFindings = sample{name: "stall-findings", first: level6, write: func(p project) {
@@ -126,8 +126,12 @@ func TestAKnownStallOfAnEarlierReleaseStaysKnown(t *testing.T) {
 	stallFindings.each(t, func(t *testing.T, release string) {
 		store := stallFindings.open(t, release)
 		known := store.read(oldKnown)
-		if !strings.Contains(known, "version: 4\n") {
-			t.Fatalf("the known.yml of the sample lacks the version 4:\n%s", known)
+		version := "version: 5\n"
+		if release == level6 || release == level7 {
+			version = "version: 4\n"
+		}
+		if !strings.Contains(known, version) {
+			t.Fatalf("the known.yml of the sample lacks %q:\n%s", version, known)
 		}
 		store.wantOnlyKnownFindings(strings.Fields(huntStalls)...)
 	})
