@@ -90,9 +90,10 @@ func (l *ledger) refusedStep(t *kv.Txn, steps []kv.Step, at raft.Index) int {
 		if !changed {
 			old = contention{l.inLock(s.Key, at), l.valueAt(s.Key, at).isGuarded}
 		}
+		keepsToken := changed && string(s.Value) == contenderValue // all steps of a transaction have one index, and so one token
 
 		switch {
-		case s.Op == kv.Put && old.inLock && (t.Guarded || old.isGuarded) && !t.Break:
+		case s.Op == kv.Put && old.inLock && (t.Guarded || old.isGuarded) && !t.Break && !keepsToken:
 			return i + 1
 		case s.Op == kv.Put:
 			written[s.Key] = contention{string(s.Value) == contenderValue && (t.Lock || !t.Explicit), t.Guarded}
