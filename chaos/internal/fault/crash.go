@@ -78,10 +78,15 @@ func (c *crash) Apply(ctx context.Context, i *Injection) error {
 	if i.Fault.Word("during") == "snapshot" {
 		return c.inSnapshot(ctx, i)
 	}
-	return atOnce(i.Nodes, "kill", func(node string) error {
+
+	err := atOnce(i.Nodes, "kill", func(node string) error {
 		_, err := end(ctx, i, node, i.Fault.signal())
 		return err
 	})
+	if err == nil {
+		i.exited = lastExit(ctx, i.Cluster, i.Nodes)
+	}
+	return err
 }
 
 // inSnapshot kills each target during a snapshot. For that, it requests snapshots from the node until the process has ended.

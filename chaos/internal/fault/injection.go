@@ -158,7 +158,8 @@ type Injection struct {
 	causes []func() // each ends a cause of exits
 	tried  bool     // Inject has begun to apply the fault
 
-	ignoresTerm bool // see Evidence.IgnoresTerm
+	ignoresTerm bool      // see Evidence.IgnoresTerm
+	exited      time.Time // when the last target of a kill exited; zero unless the backend can tell
 }
 
 // ProbeTimeout is the time limit of each probe. Without any limit, a container engine that hangs could prevent the next heal.

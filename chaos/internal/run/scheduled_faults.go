@@ -343,7 +343,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		calm()
 	}
 
-	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
+	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = t.InForceSince(p.recorder.Now()) })
 	announce()
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))

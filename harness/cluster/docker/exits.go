@@ -63,6 +63,24 @@ func (c *Containers) TakeExits(ctx context.Context) ([]containers.Exit, error) {
 	return exits, err
 }
 
+// ExitedAt returns when the last process of a node exited, on the lab's clock. It serves the lab's timeline.
+func (c *Containers) ExitedAt(ctx context.Context, name string) (time.Time, error) {
+	n, err := c.node(name)
+	if err != nil {
+		return time.Time{}, err
+	}
+	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	if err != nil {
+		return time.Time{}, fmt.Errorf("docker: inspect %s: %w", name, late(err))
+	}
+
+	finished, err := time.Parse(time.RFC3339Nano, inspected.Container.State.FinishedAt)
+	if w := c.engine.exits.Load(); w != nil {
+		finished = finished.Add(-w.ahead)
+	}
+	return finished, err
+}
+
 // watchExits starts a watch, which ends when the engine is closed.
 func (c *Containers) watchExits(ctx context.Context) {
 	w := &exitWatch{died: map[string]time.Time{}, probed: map[string]time.Time{}, asked: map[string]string{}}
