@@ -72,8 +72,8 @@ func Example() {
 		fmt.Printf("fault #%d: %s\n", fault.Number, fault.Evidence.Outcome.Word())
 	}
 
-	// 5. Porcupine searches each key for an order of its operations that explains every reply. Run has already done this for its verdict,
-	// along with the checks of availability and of the Raft logs.
+	// 5. Porcupine searches each key for an order of its operations that explains every reply. Run has already checked the history for its
+	// verdict, along with availability and the Raft logs.
 	history, err := linearizability.ReadAny(filepath.Join(result.Dir, harness.HistoryFile))
 	check(err)
 	fmt.Println("porcupine on the history:", askPorcupine(ctx, history.Operations))
