@@ -60,7 +60,9 @@ type Schema struct {
 	Enum       []string
 }
 
-const resource = "openapi.json"
+// resource names the description for the compiler. It must not be a path: if the working directory has a space, the compiler takes a
+// reference for another URL, and follows it to the file on disk, whose schemas allow any field.
+const resource = "raftd:///openapi.json"
 
 // Parse reads a description in JSON.
 func Parse(text []byte) (*Description, error) {

@@ -126,10 +126,6 @@ func TestTheDescriptionHasEveryErrorCodeInTheSource(t *testing.T) {
 func TestAReplyThatTheDescriptionRulesOutIsNoticed(t *testing.T) {
 	const page = `{"index":7,"keys":[{"key":"a","etag":"\"7\"","size":1,"content_type":"text/plain"}]}`
 	const failure = `{"error":"no_leader","message":"","definite":true}`
-	fresh, err := openapitest.Parse(description) // the schemas that other tests have compiled must not decide this one
-	if err != nil {
-		t.Fatal(err)
-	}
 
 	for _, c := range []struct {
 		status       int
@@ -148,7 +144,7 @@ func TestAReplyThatTheDescriptionRulesOutIsNoticed(t *testing.T) {
 	} {
 		header := http.Header{"Raft-Served-By": {"n1"}, "Content-Type": {typeJSON}}
 		header.Set(c.header, "1")
-		err := fresh.Check(httptest.NewRequest("GET", keysPath, nil), c.status, header, []byte(c.body))
+		err := described().Check(httptest.NewRequest("GET", keysPath, nil), c.status, header, []byte(c.body))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%d with %s and %s: got the error %v, want %q", c.status, c.header, c.body, err, c.want)
 		}
