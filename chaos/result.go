@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run"
 )
 
@@ -14,9 +15,9 @@ type (
 	// Check has the Name of one check, its Verdict, and the Reason.
 	Check = verdict.Check
 	// Bounds limit how long clients may wait.
-	Bounds = verdict.Bounds
+	Bounds = record.Bounds
 	// About says how a run was started.
-	About = verdict.About
+	About = record.About
 )
 
 // The verdicts. Only a check can be Nothing: it had nothing to look at.

@@ -17,13 +17,17 @@ import (
 var stages = []string{
 	"cmd", "composetest", "internal/reference", "internal/e2e", "internal/labtest", "internal/commands", "internal/batch", "internal/launch", "chaostest", "mutants",
 	"internal/hunt", "internal/generate", ".", "internal/run", "internal/page", "internal/judge", "internal/story",
-	"internal/application", "schedule", "internal/record", "internal/fault", "internal/wire", "internal/observe",
+	"internal/record", "internal/application", "schedule", "internal/record/liveness", "internal/record/promise", "internal/fault", "internal/wire", "internal/observe",
 	"agent", "internal/child", "internal/humanize",
 }
 
-// stageOf returns the position of a package in stages, or -1.
+// stageOf returns the position of a package in stages, or else that of its closest parent, or -1.
 func stageOf(dir string) int {
-	return slices.IndexFunc(stages, func(stage string) bool { return dir == stage || strings.HasPrefix(dir, stage+"/") })
+	position := slices.Index(stages, dir)
+	if position < 0 && strings.Contains(dir, "/") {
+		return stageOf(path.Dir(dir))
+	}
+	return position
 }
 
 // importsInChaos returns for each package of chaos those that its source imports from there.

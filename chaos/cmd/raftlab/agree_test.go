@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/chaostest"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/workload"
@@ -162,7 +163,7 @@ func TestRunAndCheckAgreeForEveryWorkloadAndLevel(t *testing.T) {
 					t.Fatalf("seed 7, lossy %v: the verdict is %s: %s", lossy, run.Verdict, run.Reason)
 				}
 				mustAgree(t, run, run.Dir, "")
-				record, err := verdict.ReadRecord(run.Dir)
+				record, err := record.Read(run.Dir)
 				if err != nil {
 					t.Fatal(err)
 				}

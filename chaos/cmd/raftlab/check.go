@@ -24,6 +24,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
 	"raftlab/internal/history/advice"
@@ -271,10 +272,10 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 func judged(ctx context.Context, args []string, o judge.Options) (judgement, error) {
 	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore+o.Map == ""
 	if asRecorded && len(args) == 1 && args[0] != standardInput {
-		record, err := verdict.ReadRecord(directory(args))
-		if err == nil && len(record.History.Operations) > 0 {
-			return judgedRun(ctx, record, directory(args), o)
-		} else if err != nil && !errors.Is(err, verdict.ErrNoRecord) {
+		measured, err := record.Read(directory(args))
+		if err == nil && len(measured.History.Operations) > 0 {
+			return judgedRun(ctx, measured, directory(args), o)
+		} else if err != nil && !errors.Is(err, record.ErrNoRecord) {
 			return judgement{}, usage("%w", err)
 		}
 	}
@@ -286,8 +287,8 @@ func judged(ctx context.Context, args []string, o judge.Options) (judgement, err
 // judgement is what `raftlab check` says about one history or run.
 type judgement struct {
 	judge.Result
-	Warnings []string         `json:"warnings,omitempty"` // of a run
-	Excuses  []verdict.Excuse `json:"excuses,omitempty"`  // likewise
+	Warnings []string        `json:"warnings,omitempty"` // of a run
+	Excuses  []record.Excuse `json:"excuses,omitempty"`  // likewise
 }
 
 // judgedHistory checks only the history, also if it is that of a run.
@@ -329,7 +330,7 @@ func judgedHistory(ctx context.Context, args []string, o judge.Options) (judge.R
 }
 
 // judgedRun repeats all checks of a run: of the history, the faults, and the states and logs of the nodes.
-func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.Options) (judgement, error) {
+func judgedRun(ctx context.Context, record record.Record, dir string, o judge.Options) (judgement, error) {
 	run, err := verdict.JudgeAgain(ctx, record, dir, o)
 	if err != nil {
 		return judgement{}, usage("check: %w", err)

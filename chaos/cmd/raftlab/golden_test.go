@@ -87,7 +87,7 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	measured, err := verdict.ReadRecord(dir.Dir())
+	measured, err := record.Read(dir.Dir())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/program"
@@ -89,7 +90,7 @@ func tryMembership(ctx context.Context, stdout io.Writer, calm *launch.Plan, fla
 		return nil
 	}
 
-	record, err := verdict.ReadMeasurements(result.Dir)
+	record, err := record.ReadMeasurements(result.Dir)
 	if err != nil {
 		return err
 	}

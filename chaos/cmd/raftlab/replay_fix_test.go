@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 )
 
@@ -16,7 +17,7 @@ func TestTheTestOfAFixNamesAVagueSymptomThatCountsForTheFinding(t *testing.T) {
 		x := fixTest{stdout: io.Discard}
 		test := &retest.Test{Symptom: "linearizable: lost-write"}
 		recurs := x.tell(verdict.Result{
-			Summary: verdict.Summary{Verdict: verdict.Fail},
+			Summary: record.Summary{Verdict: verdict.Fail},
 			Checks:  []verdict.Check{{Name: "linearizable", Verdict: verdict.Fail}},
 			Moments: []verdict.Moment{{Check: "linearizable", Kind: string(shown)}},
 		}, test)
@@ -32,7 +33,7 @@ func TestWhatAnAcceptedBugExplainsCountsForNeitherSystem(t *testing.T) {
 	accepted := known.Finding{Check: "linearizable: stale-read", Entries: []string{known.All}}
 	x := fixTest{stdout: io.Discard, tested: test.Symptom, known: []known.Finding{accepted}}
 	result := verdict.Result{
-		Summary: verdict.Summary{Verdict: verdict.Fail},
+		Summary: record.Summary{Verdict: verdict.Fail},
 		Checks:  []verdict.Check{{Name: "linearizable", Verdict: verdict.Fail}},
 		Moments: []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite)}},
 	}

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/sets"
 )
 
@@ -107,7 +108,7 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
-	case o.Obstacle == verdict.WrongDescription: // it explains any failed check, and ends the hunt
+	case o.Obstacle == record.WrongDescription: // it explains any failed check, and ends the hunt
 		u.Check = string(o.Obstacle)
 		u.Unexcused = true
 	case o.TroubleOfNode() != "":
@@ -170,7 +171,7 @@ func (o *Outcome) TroubleOfNode() string {
 	switch {
 	case o.wasLooping(), o.Halt != nil && o.Halt.Endless && len(o.Symptoms) == 0:
 		return o.loop()
-	case o.Obstacle == verdict.LostNode:
+	case o.Obstacle == record.LostNode:
 		return cmp.Or(o.Reason, humanize.Error(o.Err))
 	case o.Verdict == verdict.Environment && len(o.Exits) > 0:
 		return fmt.Sprintf("%s exited with code %d: %s", o.Exits[0].Node, o.Exits[0].Code, cmp.Or(o.Exits[0].Line, o.Reason))

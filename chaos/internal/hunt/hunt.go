@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/harness/control"
@@ -222,7 +223,7 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && o.silentNode() != "": // the same
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
-	case o.Obstacle == verdict.WrongDescription:
+	case o.Obstacle == record.WrongDescription:
 		return o, fmt.Errorf("%w: %s; see %s", control.ErrOption, strings.TrimPrefix(o.Reason, control.ErrOption.Error()+": "), o.Dir)
 	case o.Verdict != verdict.Pass:
 		return o, fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)

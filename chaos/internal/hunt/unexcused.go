@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
 )
 
@@ -56,7 +57,7 @@ func isLeftOpenBySystem(c verdict.Check) bool {
 // have waited for a node that hangs.
 func (s *State) hasTooManyClients(o *Outcome) bool {
 	isLabsChoice := s.Space != nil && s.Space.Load.Clients == 0
-	return o.Obstacle == verdict.ClientProgram && o.Run.Load.Clients > swarm.FewClients && isLabsChoice
+	return o.Obstacle == record.ClientProgram && o.Run.Load.Clients > swarm.FewClients && isLabsChoice
 }
 
 // lacksLargeValues reports whether a run with values that the lab has padded did not get past its warm-up. No store must take any size,

@@ -8,7 +8,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -126,6 +128,25 @@ func (e Effect) AtWorst() fault.Effect {
 		return e.Lost.And(fault.Effect{Down: e.Members()})
 	}
 	return e.Lost
+}
+
+// Leaderless returns the times in which the majority of a span had no leader. They may overlap. The monitor alone misses some, because a
+// leader that is cut off still reports that it leads.
+func (e Effect) Leaderless(seen monitoring.Observed) (gaps []control.Interval) {
+	span := e.Span
+	if span == nil || !e.Lost.Quorum(span.Voters) {
+		return nil
+	}
+
+	for _, gap := range seen.Leaderless {
+		gaps = append(gaps, control.Interval{From: max(gap.From, span.From), To: min(cmp.Or(gap.To, span.To), span.To)})
+	}
+
+	leader, untilNext := liveness.LeaderAt(seen.Elections, span.Interval)
+	if leader != "" && e.Lost.Loses(leader, span.Voters) {
+		gaps = append(gaps, untilNext)
+	}
+	return slices.DeleteFunc(gaps, func(gap control.Interval) bool { return gap.To <= gap.From })
 }
 
 // State is a time in which no effect began or ended.

@@ -7,11 +7,74 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
+// This file converts the runs without a format version, which 770ae26e and earlier have written, when they are opened. No other code knows
+// their releases. The files stay as they are, and so does the stored verdict.
+//
+// What such a run has not measured stays zero, and the checks that need it do not apply:
+//
+//	up to 5f4722a8   the planned overlaps, and the baseline of an application
+//	up to 94f2b095   the stalls, so that a long wait is a violation without a kind
+//	up to b8737008   the commands
+//	up to 4b77d795   the exits, the roster, and the state and the errors of a stall
+//	up to 126c3f8e   the excuses, signals from outside, and the ends of the client program
+
+// former has the fields of run.json and record.json that today's files lack.
+type former struct {
+	World  string // the backend
+	Faults []struct {
+		Chain struct {
+			Stall *control.Interval // a majority was connected and elected no leader; 94f2b095 has it in place of states
+		}
+	}
+}
+
+func readFormer(dir, name string) (f former) {
+	_ = ReadJSON(dir, name, &f) // the caller has read the same file, and reports its error
+	return f
+}
+
+// BackendIn returns the backend that the header of a history names.
+func BackendIn(h linearizability.Header) string { return cmp.Or(h.Meta["backend"], h.Meta["world"]) }
+
+func (s *Summary) upgrade(old former) {
+	s.System = humanize.System(s.System)
+	if name, isText := s.Options["system"].(string); isText {
+		s.Options["system"] = humanize.System(name)
+	}
+
+	s.Backend = cmp.Or(s.Backend, old.World)
+
+	for i, f := range s.Faults {
+		if f.Chain != nil && f.Parts == nil {
+			s.Faults[i].Parts = PartsFromEvents(f)
+		}
+	}
+}
+
+func (r *Record) upgrade(old former) {
+	r.Summary.upgrade(old)
+
+	for i, f := range r.Faults[:min(len(r.Faults), len(old.Faults))] {
+		stall := old.Faults[i].Chain.Stall
+		if stall == nil || f.Chain == nil {
+			continue
+		}
+
+		r.Observed.Leaderless = append(r.Observed.Leaderless, *stall)
+		if len(f.Chain.Spans) == 0 {
+			f.Chain.Spans = []chain.Span{{Interval: *stall, Voters: f.Members}}
+		}
+	}
+}
+
 // PartsFromEvents returns the parts of a chain of b8737008 or earlier, which has only notes of its faults and commands. Each event is the
-// evidence of its fault. Package verdict calls this when it opens such a run.
+// evidence of its fault.
 func PartsFromEvents(whole fault.Record) (parts []fault.Record) {
 	for n, round := range whole.Chain.Rounds {
 		endOfRound := whole.EndOfRound(n + 1)

@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/wire/burst"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
@@ -249,7 +249,7 @@ func (p *services) endSchedule(context.Context, time.Duration, []string) string 
 func (p *services) settle(ctx context.Context) {
 	defer p.waiting("the final check of the services and invariants", p.watch.Waits)()
 	p.watch.Settle(ctx, p.stopLoad, p.Cluster.Start)
-	p.record.Healed = &verdict.Healed{Problems: p.active.unhealed}
+	p.record.Healed = &record.Healed{Problems: p.active.unhealed}
 }
 
 // stop ends the load at once, if it still runs.

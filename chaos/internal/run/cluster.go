@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
@@ -268,7 +268,7 @@ func (p *run) awaitHealthy(ctx context.Context) {
 	if len(p.healthy) == 0 {
 		return
 	}
-	bound := cmp.Or(p.Bounds.Converge, max(verdict.Bounds{}.Or(0, harness.Pace{}).Converge, p.Pace.Recovery)) // the nodes have recovered already
+	bound := cmp.Or(p.Bounds.Converge, max(record.Bounds{}.Or(0, harness.Pace{}).Converge, p.Pace.Recovery)) // the nodes have recovered already
 	defer p.waiting(fmt.Sprintf("the health checks of %s, at most %v", humanize.List(p.healthy), bound), nil)()
 	p.record.Beside = watch.AwaitHealthy(ctx, p.Cluster.(containers.Host).Inside(), p.healthy, bound, time.Now().Add(-p.recorder.Now()))
 }

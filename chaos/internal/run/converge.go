@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -40,8 +40,8 @@ func (p *run) whyNoConvergence() string {
 	return p.record.Unreported(checklist.Converged, p.observed())
 }
 
-func (p *run) converge(ctx context.Context) *verdict.Converged {
-	c := &verdict.Converged{Nodes: len(p.members()), Hashes: p.observed().Hashes > 0, Bound: p.bounds().Converge}
+func (p *run) converge(ctx context.Context) *record.Converged {
+	c := &record.Converged{Nodes: len(p.members()), Hashes: p.observed().Hashes > 0, Bound: p.bounds().Converge}
 	c.Unreported = p.whyNoConvergence()
 	if c.Unreported != "" {
 		return c
@@ -75,9 +75,9 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	switch {
 	case len(waits) == 0:
 	case p.diverged():
-		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at the same applied index, which waiting cannot fix"}
+		return &record.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at the same applied index, which waiting cannot fix"}
 	case errors.Is(context.Cause(ctx), errDecided):
-		return &verdict.Converged{Nodes: c.Nodes, Unreported: errDecided.Error()}
+		return &record.Converged{Nodes: c.Nodes, Unreported: errDecided.Error()}
 	default:
 		c.Error = describeWaits(waits)
 		c.Interrupted = ctx.Err() != nil
@@ -182,11 +182,11 @@ func (p *run) diverged() bool {
 // need minutes if a long run has used many keys.
 const finalReadsFactor = 20
 
-func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
+func (p *run) readAll(ctx context.Context) *record.FinalReads {
 	ctx, endLook := p.lastLook(ctx)
 	defer endLook()
 
-	f := &verdict.FinalReads{Nodes: p.checkedNodes(), Bound: p.bounds().Converge}
+	f := &record.FinalReads{Nodes: p.checkedNodes(), Bound: p.bounds().Converge}
 	f.From = p.recorder.Now()
 	limit := finalReadsFactor * f.Bound
 	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the final operations took longer than %v", limit))

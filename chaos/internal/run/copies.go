@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/history/models"
 	"raftlab/internal/sleep"
@@ -19,7 +19,7 @@ import (
 
 // compareCopies reads the keys from the own copy of each node, until all copies are equal or the nodes have had their time to agree. A
 // final read cannot do that if the node asks the leader. It returns nil if the clients cannot read the copies.
-func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies {
+func (p *run) compareCopies(ctx context.Context, keys []string) *record.Copies {
 	nodes := p.checkedNodes()
 	peeks := slices.Contains(harness.Kinds(p.System), harness.Peek)
 	if len(keys) == 0 || len(nodes) < 2 || !peeks || models.IsEventual(p.Workload.Promise) {
@@ -29,7 +29,7 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 		return nil
 	}
 
-	c := &verdict.Copies{Keys: len(keys), Bound: p.bounds().Converge}
+	c := &record.Copies{Keys: len(keys), Bound: p.bounds().Converge}
 	c.From = p.recorder.Now()
 	defer func() {
 		c.To = p.recorder.Now()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -60,7 +61,7 @@ func TestOnlyACopyThatStaysDifferentFails(t *testing.T) {
 				}
 				return holding("new")
 			}}
-			r := verdict.Judge(t.Context(), verdict.Record{Copies: p.compareCopies(t.Context(), []string{"k1"})})
+			r := verdict.Judge(t.Context(), record.Record{Copies: p.compareCopies(t.Context(), []string{"k1"})})
 			var got verdict.Check
 			for _, check := range r.Checks {
 				if check.Name == verdict.CopiesCheck {
@@ -90,7 +91,7 @@ func TestCopiesWithoutAnyValueDoNotPass(t *testing.T) {
 		p := faulted(t, threeNodes{})
 		defer p.load.Stop()
 		p.System = blind{}
-		r := verdict.Judge(t.Context(), verdict.Record{Copies: p.compareCopies(t.Context(), []string{"k1"})})
+		r := verdict.Judge(t.Context(), record.Record{Copies: p.compareCopies(t.Context(), []string{"k1"})})
 		if got := check(r, verdict.CopiesCheck); got.Verdict != verdict.Nothing || !strings.Contains(got.Looked, "no value") {
 			t.Errorf("got %+v, want a check that says that it has compared nothing", got)
 		}

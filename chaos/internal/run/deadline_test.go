@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -73,7 +74,7 @@ func TestARunInVirtualTimeIsJudgedOutsideOfIt(t *testing.T) {
 	if err != nil || check(result, "clock").Verdict != verdict.Pass || began.Year() == 2000 {
 		t.Errorf("the checker ran at %v, and Judge returned %+v and the error %v; want PASS in real time", began, result.Checks, err)
 	}
-	record, err := verdict.ReadRecord(result.Dir)
+	record, err := record.Read(result.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func (p *run) untilDecided(ctx context.Context) (undecided context.Context, stop
 	undecided, end := context.WithCancelCause(ctx)
 	p.undecided = undecided
 
-	var decision *verdict.Decision
+	var decision *record.Decision
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		decision = p.awaitDecision(undecided)
@@ -72,7 +72,7 @@ func (p *run) untilDecided(ctx context.Context) (undecided context.Context, stop
 	}
 }
 
-func (p *run) awaitDecision(ctx context.Context) *verdict.Decision {
+func (p *run) awaitDecision(ctx context.Context) *record.Decision {
 	var next time.Time
 	pause := time.Second
 	gaveUp := false
@@ -88,7 +88,7 @@ func (p *run) awaitDecision(ctx context.Context) *verdict.Decision {
 
 		check := p.failedCheck(ctx)
 		if check != "" && ctx.Err() == nil {
-			return &verdict.Decision{At: p.recorder.Now(), Check: check}
+			return &record.Decision{At: p.recorder.Now(), Check: check}
 		}
 		next = time.Now().Add(pause)
 		pause = min(2*pause, judgePauseMax)
@@ -180,12 +180,12 @@ func (p *run) failedCheck(ctx context.Context) string {
 }
 
 // recordSoFar also reports whether all faults were healed while it looked at the nodes.
-func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) {
+func (p *run) recordSoFar(ctx context.Context) (r record.Record, isWhole bool) {
 	began := p.recorder.Now()
 	p.describeRules(&r)
 	r.Work = p.traffic.Work(p.zero)
 	if !p.isUnderFault() {
-		r.Healed = &verdict.Healed{}
+		r.Healed = &record.Healed{}
 		if control.CollectLogs(ctx, p.Dir, p.Cluster) == nil {
 			r.Logged = control.NamesWithDropped(p.Cluster)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/history/models"
 	"raftlab/linearizability"
@@ -39,7 +39,7 @@ func (p *run) agreeWithin() time.Duration {
 
 // awaitAgreement repeats the final reads of each key until the nodes agree on a result that the model accepts, or their time is over.
 // Agreement alone is not enough: after a restart, all nodes can be equally stale.
-func (p *run) awaitAgreement(ctx context.Context, f *verdict.FinalReads) {
+func (p *run) awaitAgreement(ctx context.Context, f *record.FinalReads) {
 	h, err := harness.ReadHistory(p.Dir.Dir())
 	if err != nil {
 		f.Error = humanize.Error(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
@@ -79,11 +80,11 @@ func lagged(t *testing.T, model string, within time.Duration, lags map[string]ti
 	<-time.After(2 * time.Second)
 	err1 = p.load.Stop()
 	final := p.readAll(t.Context())
-	stored := verdict.Record{WorkloadName: w.Name, Model: w.Promise, Final: final}
+	stored := record.Record{WorkloadName: w.Name, Model: w.Promise, Final: final}
 	if err := errors.Join(err1, p.recorder.Close(), stored.Write(dir)); err != nil {
 		t.Fatal(err)
 	}
-	record, err1 := verdict.ReadRecord(dir.Dir())
+	record, err1 := record.Read(dir.Dir())
 	result, err2 := verdict.JudgeAgain(t.Context(), record, dir.Dir(), judge.Options{})
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)

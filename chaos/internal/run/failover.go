@@ -59,7 +59,7 @@ func losesLeaderPlainly(f fault.Record) bool {
 	impact := f.Fault.Kind.Type().Impact
 	isGone := slices.Contains([]fault.State{fault.Ended, fault.Paused, fault.Isolated, fault.Removed}, impact.Nodes)
 	hinders := func(needed liveness.Promise) bool { return needed != liveness.RemovedNodes }
-	return f.Quorum && isGone && !slices.ContainsFunc(liveness.NeededDuring(f), hinders)
+	return f.Quorum && isGone && !slices.ContainsFunc(record.NeededDuring(f), hinders)
 }
 
 func mayHandOver(f fault.Record) bool {
@@ -78,7 +78,7 @@ func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 	// The change of another fault may have ended a stall. So only the time since then counts, and only if it shows a slow store.
 	if p.active.disturbed(f.Number) {
 		gap = p.sinceLastChange(gap)
-		isUndisturbed := p.active.atWorst().Quorum(f.Voters()) && len(liveness.NeededDuring(p.active.now()...)) == 0
+		isUndisturbed := p.active.atWorst().Quorum(f.Voters()) && len(record.NeededDuring(p.active.now()...)) == 0
 		isPlain = isPlain && isUndisturbed && gap.To-gap.From > usualElection
 	}
 

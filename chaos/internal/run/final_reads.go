@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/polling"
@@ -224,7 +224,7 @@ func (r *repeater) Final(node string) (linearizability.Operation, bool) {
 // readAgain executes the reads after a pause, on the nodes that have executed all final operations. In virtual time, a call at the time of
 // a return would count as concurrent with it, so the pause must not be zero. It returns the successful reads, or nil after an error.
 func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, pause time.Duration,
-	f *verdict.FinalReads) []linearizability.Operation {
+	f *record.FinalReads) []linearizability.Operation {
 	sleep.For(ctx, pause)
 	r := &repeater{reads: reads, next: map[string]int{}}
 	for _, node := range f.Complete {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
@@ -77,8 +78,8 @@ func (s replicated) Dial(node string, _ func(context.Context) (string, error)) (
 }
 
 // finalReads returns the result of the check "final reads".
-func finalReads(f *verdict.FinalReads) verdict.Check {
-	return check(verdict.Judge(context.Background(), verdict.Record{Final: f}), "final reads")
+func finalReads(f *record.FinalReads) verdict.Check {
+	return check(verdict.Judge(context.Background(), record.Record{Final: f}), "final reads")
 }
 
 // readAllAfter runs clients for a warm-up of 2 s, and then the final reads. `serves(node, since)` returns true if the node executes an

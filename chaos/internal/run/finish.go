@@ -46,9 +46,9 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		if err != nil && !mayWork && !isForJudge {
 			failed = err
 			r.Interrupted = false
-			r.Obstacle = verdict.ClientProgram
+			r.Obstacle = record.ClientProgram
 			if errors.Is(err, control.ErrOption) {
-				r.Obstacle = verdict.WrongDescription
+				r.Obstacle = record.WrongDescription
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		failed = err
 		r.Interrupted = false
 		if errors.Is(err, control.ErrOption) {
-			r.Obstacle = verdict.WrongDescription
+			r.Obstacle = record.WrongDescription
 		}
 	}
 	exact, isExact := p.Cluster.(control.Exact)
@@ -67,11 +67,11 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		r.Obstacle = ""
 	}
 	if errors.As(failed, new(machine.LostNode)) {
-		r.Obstacle = verdict.LostNode
+		r.Obstacle = record.LostNode
 	}
 	if halt, ok := errors.AsType[machine.Halt](failed); ok {
 		r.Interrupted = !halt.Endless
-		r.Halt = &verdict.Halt{Loop: halt.Loop, Computed: halt.Computed, Endless: halt.Endless}
+		r.Halt = &record.Halt{Loop: halt.Loop, Computed: halt.Computed, Endless: halt.Endless}
 		if p.load != nil { // there is a history to judge
 			r.Halt.At = halt.At.Sub(p.zero)
 			failed = nil
@@ -202,7 +202,7 @@ func (p *run) describe() {
 }
 
 // describeRules adds what the judge must know to apply its checks. It is safe to call during the run.
-func (p *run) describeRules(r *verdict.Record) {
+func (p *run) describeRules(r *record.Record) {
 	r.Workload = p.Workload
 	r.WorkloadName = p.Workload.Name
 	r.Emulated = !isApplication(p.System) && loadgen.Emulates(p.System, p.Workload)
@@ -321,8 +321,8 @@ func closeCluster(ctx context.Context, c harness.Cluster) error {
 }
 
 // close closes the cluster, and searches for remaining processes and containers.
-func (p *run) close(ctx context.Context) *verdict.Closed {
-	c := &verdict.Closed{Nodes: len(p.Cluster.Nodes())}
+func (p *run) close(ctx context.Context) *record.Closed {
+	c := &record.Closed{Nodes: len(p.Cluster.Nodes())}
 	if p.record.Application != nil {
 		c.Nodes = 0 // it has services
 	}

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
@@ -49,7 +50,7 @@ func TestAContainerThatRemainsAfterTheRunIsAFailure(t *testing.T) {
 		"there is no Leftovers": {closing{}, verdict.Nothing, "not checked: the backend cannot list what it leaves behind"},
 	} {
 		p := &run{Test: Test{Cluster: c.cluster}}
-		if got := check(verdict.Judge(t.Context(), verdict.Record{Closed: p.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason+got.Looked, c.says) {
+		if got := check(verdict.Judge(t.Context(), record.Record{Closed: p.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason+got.Looked, c.says) {
 			t.Errorf("%s: got %+v, want the verdict %s and a reason that contains %q", name, got, c.want, c.says)
 		}
 	}

@@ -79,7 +79,7 @@ func (t *functionTracker) suspects(since time.Duration, followersServe func(line
 	return found
 }
 
-// declaredFunctions returns verdict.Record.Declared.
+// declaredFunctions returns record.Record.Declared.
 func (p *run) declaredFunctions() []string {
 	_, hasStatus := harness.Capability[*program.LeaderSystem](p.System)
 	_, isProgram := harness.Capability[interface{ Ended() (int, error) }](p.System)

@@ -8,16 +8,17 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 
 // survivors reads the state of each node after the last heal.
-func (p *run) survivors(ctx context.Context) *verdict.Healed {
+func (p *run) survivors(ctx context.Context) *record.Healed {
 	p.reviveExcused(ctx)
 	nodes := control.Names(p.Cluster)
-	h := &verdict.Healed{Problems: p.active.unhealed}
+	h := &record.Healed{Problems: p.active.unhealed}
 
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
@@ -29,7 +30,7 @@ func (p *run) survivors(ctx context.Context) *verdict.Healed {
 
 	for _, node := range nodes {
 		if process, probed := found[node]; probed {
-			h.Nodes = append(h.Nodes, verdict.Survivor{Node: node, Process: process, Started: p.started(node)})
+			h.Nodes = append(h.Nodes, record.Survivor{Node: node, Process: process, Started: p.started(node)})
 		}
 	}
 	return h
@@ -59,7 +60,7 @@ func (p *run) checkStarts(i *fault.Injection) {
 		restarted := slices.ContainsFunc(inForce, func(o fault.Record) bool {
 			return o.Number != i.Number && o.Fault.MayRestart() && slices.Contains(o.Nodes, node)
 		})
-		_, reason := verdict.Survivor{Node: node, Process: before, Started: p.started(node)}.Survived()
+		_, reason := verdict.Survived(record.Survivor{Node: node, Process: before, Started: p.started(node)})
 		if before.State == harness.Running && !restarted && reason != "" {
 			p.active.mu.Lock()
 			p.active.unhealed = append(p.active.unhealed, reason)

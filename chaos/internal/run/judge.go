@@ -24,7 +24,7 @@ import (
 // Recorded is a run that has ended. Its method Judge returns the verdict.
 type Recorded struct {
 	test   Test
-	record verdict.Record
+	record record.Record
 	lock   *scratch.Dir // other processes see that the run is not finished
 	own    bool         // the run has started the cluster
 

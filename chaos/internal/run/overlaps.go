@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
@@ -113,7 +113,7 @@ func effectMax(f fault.Fault) time.Duration {
 }
 
 // overlapsOf returns the planned overlaps of the faults that were injected. Other checks report a fault that was not.
-func overlapsOf(all []*scheduledFault) (overlaps []verdict.Overlap) {
+func overlapsOf(all []*scheduledFault) (overlaps []record.Overlap) {
 	injected := slices.DeleteFunc(slices.Clone(all), func(t *scheduledFault) bool { return !t.Done() })
 	for _, inner := range injected {
 		for _, outer := range injected {
@@ -123,7 +123,7 @@ func overlapsOf(all []*scheduledFault) (overlaps []verdict.Overlap) {
 			}
 
 			apart := max(effectOf(inner.Record)-outer.To, effectOf(outer.Record)-inner.To)
-			overlaps = append(overlaps, verdict.Overlap{Outer: outer.Number, Inner: inner.Number, MissedBy: max(0, apart)})
+			overlaps = append(overlaps, record.Overlap{Outer: outer.Number, Inner: inner.Number, MissedBy: max(0, apart)})
 		}
 	}
 	return overlaps

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -91,7 +92,7 @@ func (p *pace) awaitsFailover() bool {
 	return p.declared.Election == 0 && p.failover == 0 && !p.failoverFailed
 }
 
-// slowStart returns verdict.Record.SlowStart.
+// slowStart returns record.Record.SlowStart.
 func (p *pace) slowStart() time.Duration {
 	took := p.firstStart + p.firstElection
 	if p.declared.Recovery > 0 || took <= usualElection {
@@ -105,20 +106,20 @@ func (p *pace) restart() time.Duration { return cmp.Or(p.declared.Recovery, p.sl
 
 // bounds returns the bounds of the availability check. Test.Bounds overrides the defaults, which depend on how fast the system
 // elects a leader. If the load is so low that each client pauses between its operations, a client needs more time to try all nodes.
-func (p *run) bounds() verdict.Bounds { return p.boundsOr(p.Bounds, p.pace.now()) }
+func (p *run) bounds() record.Bounds { return p.boundsOr(p.Bounds, p.pace.now()) }
 
 // patience returns how long the lab itself waits for the system: the bounds, but at least their defaults. A bound that is shorter than the
 // default changes only the verdict. It must not make the lab skip a fault, or end a fault before an election that is too slow.
-func (p *run) patience() verdict.Bounds {
+func (p *run) patience() record.Bounds {
 	suspected := p.pace.now()
 	suspected.Election = cmp.Or(suspected.Election, p.pace.firstElection) // the judge may have to ask whether a failover is as slow
 
 	b := p.bounds()
-	usual := p.boundsOr(verdict.Bounds{}, suspected)
-	return verdict.Bounds{Leader: max(b.Leader, usual.Leader), Client: max(b.Client, usual.Client), Converge: max(b.Converge, usual.Converge)}
+	usual := p.boundsOr(record.Bounds{}, suspected)
+	return record.Bounds{Leader: max(b.Leader, usual.Leader), Client: max(b.Client, usual.Client), Converge: max(b.Converge, usual.Converge)}
 }
 
-func (p *run) boundsOr(set verdict.Bounds, pace harness.Pace) verdict.Bounds {
+func (p *run) boundsOr(set record.Bounds, pace harness.Pace) record.Bounds {
 	members := len(control.Names(p.Cluster))
 	b := set.Or(members, pace)
 	if set.Client == 0 && p.Rate > 0 {

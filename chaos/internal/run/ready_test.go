@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
@@ -61,7 +61,7 @@ func TestAShortBoundDoesNotShortenTheSearchForTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := faulted(t, newSlowCluster(0, 0))
 		p.monitor, p.System, p.pace = new(monitoring.Monitor), electing{until: time.Now().Add(5 * time.Second)}, newPace(harness.Pace{Election: 2 * time.Second}, unanswered{})
-		p.Bounds = verdict.Bounds{Leader: time.Millisecond, Client: time.Millisecond, Converge: time.Millisecond}
+		p.Bounds = record.Bounds{Leader: time.Millisecond, Client: time.Millisecond, Converge: time.Millisecond}
 		crash := &scheduledFault{}
 		crash.Fault.Kind = fault.Crash
 		if view, err := p.view(t.Context(), crash); err != nil || view.Leader != "n1" {

@@ -11,9 +11,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
@@ -30,7 +30,7 @@ import (
 const (
 	closeTimeout = 60 * time.Second
 	reportTime   = 5 * time.Second // time before Test.Deadline that is reserved for the report
-	operationMax = verdict.OperationMax
+	operationMax = record.OperationMax
 	pollInterval = 10 * time.Millisecond
 )
 
@@ -74,7 +74,7 @@ type run struct {
 	undecided   context.Context // see untilDecided; nil if the run does not end early
 	subject     subject
 	healthy     []string // the services beside a cluster that passed a health check before the faults
-	record      verdict.Record
+	record      record.Record
 }
 
 // startSystem starts the cluster if the test has none, and waits until the system works.

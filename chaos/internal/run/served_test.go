@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -28,7 +28,7 @@ func TestTheLongestGapLastsFromAnAttemptToTheNextSuccess(t *testing.T) {
 	if s.LongestGap != 7*time.Second || s.GapFrom != 5*time.Second || s.Median != 2*time.Second || s.P99 != 5*time.Second {
 		t.Errorf("the summary of the run is %+v; want a gap of 7 s that begins at 5 s, a median of 2 s and a P99 of 5 s", s)
 	}
-	if s := report.WholeRun(nil); s != (verdict.Served{}) {
+	if s := report.WholeRun(nil); s != (record.Served{}) {
 		t.Errorf("the summary of a run without operations is %+v, want only zeros", s)
 	}
 }

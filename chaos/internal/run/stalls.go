@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -159,7 +160,7 @@ func (p *run) sinceLastChange(wait control.Interval) control.Interval {
 	return wait
 }
 
-// tolerated returns verdict.Record.Tolerated: what neither the system promises, nor the schedule names.
+// tolerated returns record.Record.Tolerated: what neither the system promises, nor the schedule names.
 func (t *Test) tolerated() []string {
 	words := t.Promised
 	if s, ok := harness.Capability[interface{ Promised() []string }](t.System); ok {
@@ -173,7 +174,7 @@ func (t *Test) tolerated() []string {
 
 // mayStall reports whether the store has not promised to serve during the faults in force.
 func (p *run) mayStall() bool {
-	return slices.ContainsFunc(liveness.NeededDuring(p.active.now()...), func(needed liveness.Promise) bool {
+	return slices.ContainsFunc(record.NeededDuring(p.active.now()...), func(needed liveness.Promise) bool {
 		return needed != liveness.RemovedNodes && slices.Contains(p.tolerated(), string(needed))
 	})
 }

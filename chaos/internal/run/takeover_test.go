@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -298,7 +299,7 @@ func TestClientsMayWaitLongerIfTheyPauseBetweenOperations(t *testing.T) {
 func TestASlowFirstStartRaisesNoBound(t *testing.T) {
 	p := run{Test: Test{Cluster: oneNode{}}, pace: &pace{firstStart: 20 * time.Second, firstElection: 9 * time.Second}}
 
-	if got, want := p.bounds(), (verdict.Bounds{}).Or(1, harness.Pace{}); got != want {
+	if got, want := p.bounds(), (record.Bounds{}).Or(1, harness.Pace{}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	if got := p.pace.restart(); got != 29*time.Second {

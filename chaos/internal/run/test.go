@@ -25,6 +25,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/overload"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/run/backends"
 	"raftlab/chaos/schedule"
@@ -54,7 +55,7 @@ type Test struct {
 	OperationTimeout time.Duration
 	StartTimeout     time.Duration
 	Deadline         time.Time
-	Bounds           verdict.Bounds
+	Bounds           record.Bounds
 	Pace             harness.Pace
 	NotPromised      []string
 	Promised         []string
@@ -67,7 +68,7 @@ type Test struct {
 	Out      string
 	Dir      *harness.RunDir
 	Began    time.Time
-	About    verdict.About
+	About    record.About
 	Limits   []string
 	Say      func(line string)
 	Progress func(Progress)
@@ -76,7 +77,7 @@ type Test struct {
 // Run records the test, and judges it.
 func (t Test) Run(ctx context.Context) (verdict.Result, error) {
 	recorded, err := t.Record(ctx)
-	result := verdict.Result{Summary: verdict.Summary{Verdict: verdict.Environment, ExitCode: verdict.ExitEnvironment}}
+	result := verdict.Result{Summary: record.Summary{Verdict: verdict.Environment, ExitCode: verdict.ExitEnvironment}}
 	if recorded != nil {
 		var failed error
 		result, failed = recorded.Judge(ctx)

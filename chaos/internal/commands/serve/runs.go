@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/internal/host/ownname"
 	"raftlab/linearizability"
@@ -48,7 +49,7 @@ var (
 
 type listed struct {
 	Name string // name of the run directory
-	verdict.Summary
+	record.Summary
 }
 
 // list reads the run.json of every run, and returns the newest run first.
@@ -64,7 +65,7 @@ func (s *Server) list() ([]listed, error) {
 			continue // not a run directory; an example is the link runs/latest
 		}
 		dir := filepath.Join(s.config.Runs, e.Name())
-		summary, unread := verdict.ReadSummary(dir)
+		summary, unread := record.ReadSummary(dir)
 		run := listed{Name: e.Name(), Summary: summary}
 		switch {
 		case errors.Is(unread, fs.ErrNotExist):

@@ -16,8 +16,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/hunt/summary"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 )
 
 type Config struct {
@@ -119,7 +119,7 @@ func (s *Server) file(w http.ResponseWriter, r *http.Request) {
 	if isMissing && filepath.Base(file) == report.FileName {
 		if _, err := root.Stat(filepath.Dir(file)); err == nil { // the runs of a hunt are below its directory
 			dir := filepath.Join(s.config.Runs, name, filepath.Dir(file))
-			if _, err := verdict.ReadSummary(dir); errors.Is(err, fs.ErrNotExist) {
+			if _, err := record.ReadSummary(dir); errors.Is(err, fs.ErrNotExist) {
 				unfinished(w, dir)
 				return
 			}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/e2e"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/testenv"
 )
 
@@ -36,7 +37,7 @@ func fingerprintsIn(t *testing.T, out string) map[string]string {
 	all := map[string]string{}
 	files, _ := filepath.Glob(filepath.Join(out, "2*", "run.json")) // the pattern is valid
 	for _, file := range files {
-		run, err := verdict.ReadSummary(filepath.Dir(file))
+		run, err := record.ReadSummary(filepath.Dir(file))
 		if err != nil || run.Fingerprint == "" {
 			t.Fatalf("%s has no fingerprint: %v", file, err)
 		}

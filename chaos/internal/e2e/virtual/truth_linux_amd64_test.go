@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/testenv"
@@ -79,7 +80,7 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 		}
 	}()
 
-	record, err := verdict.ReadRecord(dir)
+	record, err := record.Read(dir)
 	if err != nil || record.Healed == nil {
 		t.Fatalf("the run is not complete (%v)", err)
 	}
@@ -117,7 +118,7 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 var ownExit = regexp.MustCompile(`truth: process \d+ \w+ with code (\d+)`)
 
 // requireEachExit compares the recorded exits of a node with the processes in its log.
-func requireEachExit(t *testing.T, node verdict.Survivor, log string, recorded []exits.Judged) {
+func requireEachExit(t *testing.T, node record.Survivor, log string, recorded []exits.Judged) {
 	diedBeforeItRan := func(e exits.Judged) bool { return e.Verdict == exits.Injected && e.Line == "" }
 	recorded = slices.DeleteFunc(recorded, diedBeforeItRan)
 

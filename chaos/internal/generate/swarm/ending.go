@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 )
@@ -87,7 +87,7 @@ func (d *draft) longWait() time.Duration {
 	if d.Bound > 0 {
 		return d.Bound + margin
 	}
-	return verdict.Bounds{}.Or(len(d.nodes), harness.Pace{}).Client + margin
+	return record.Bounds{}.Or(len(d.nodes), harness.Pace{}).Client + margin
 }
 
 // mayWaitLong reports whether a long wait can show a violation, and is not out of proportion to the faults.

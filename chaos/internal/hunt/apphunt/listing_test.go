@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 )
 
@@ -207,7 +208,7 @@ func TestAFailureWithoutFaultsInVirtualTimeNeedsItsTryInContainers(t *testing.T)
 		s, _ := newApp().failing(isOld, invariant).hunt(t, func(h *hunt.Hunt, subject *swarm.Subject) {
 			subject.Virtual = true
 			h.Replay = func(context.Context, string, string) (verdict.Result, error) {
-				return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}, err
+				return verdict.Result{Summary: record.Summary{Verdict: verdict.Pass}}, err
 			}
 		})
 		wantResult(t, s, want)

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -43,12 +44,12 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 	for name, edit := range map[string]func(*verdict.Result){
 		"n1 was computing": func(r *verdict.Result) {
 			r.Interrupted = true
-			r.Halt = &verdict.Halt{Loop: "n1 was computing", Computed: time.Second}
+			r.Halt = &record.Halt{Loop: "n1 was computing", Computed: time.Second}
 		},
 		"n1 was ended by a signal": func(r *verdict.Result) { r.Signalled = "n1 was ended by a signal" },
 		"cannot run n1": func(r *verdict.Result) {
 			r.Verdict = verdict.Environment
-			r.Obstacle = verdict.LostNode
+			r.Obstacle = record.LostNode
 			r.Reason = "virtual time cannot run n1"
 		},
 		"n1 did not respond": func(r *verdict.Result) {
@@ -73,7 +74,7 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
 	s, _, _ := hunted(t, healthy, inThirdRun(func(r *verdict.Result) {
 		r.Verdict = verdict.Environment
-		r.Obstacle = verdict.WrongDescription
+		r.Obstacle = record.WrongDescription
 		r.Reason = "invalid option: line 7"
 		r.Exits = []diagnosis.Exit{{Node: "n1", Code: 2, Line: "panic"}} // it must not hide the description
 	}))

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -240,9 +241,9 @@ func TestNoExcuseOfTheLabCoversANodeThatHangsOrDiesAtItsStart(t *testing.T) {
 		load change
 		run  verdict.Result
 	}{
-		"no large value was sent": {padding, verdict.Result{Summary: verdict.Summary{Backend: "docker"}}},
-		"it dies of large values": {padding, verdict.Result{Summary: verdict.Summary{Backend: "docker", Digest: "of a history"}, Exits: exits}},
-		"its client waits for it": {fewClients, verdict.Result{Summary: verdict.Summary{Obstacle: verdict.ClientProgram}}},
+		"no large value was sent": {padding, verdict.Result{Summary: record.Summary{Backend: "docker"}}},
+		"it dies of large values": {padding, verdict.Result{Summary: record.Summary{Backend: "docker", Digest: "of a history"}, Exits: exits}},
+		"its client waits for it": {fewClients, verdict.Result{Summary: record.Summary{Obstacle: record.ClientProgram}}},
 	} {
 		s, _, _ := hunted(t, healthy, fiveRuns, c.load, neverReady, inSecondRun(func(r *verdict.Result) error {
 			*r = c.run

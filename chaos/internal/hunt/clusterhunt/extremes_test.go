@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
@@ -161,7 +162,7 @@ func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testin
 			if strings.Contains(read(t, "", file), "value-size=64KiB") {
 				refused++
 				r.Faults = nil
-				r.Obstacle = verdict.ClientProgram
+				r.Obstacle = record.ClientProgram
 			}
 			return r, err
 		}

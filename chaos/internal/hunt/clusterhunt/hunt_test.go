@@ -22,12 +22,13 @@ import (
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 
-// safety is the value of verdict.Summary.Failure for a wrong answer.
+// safety is the value of record.Summary.Failure for a wrong answer.
 const safety = string(verdict.Safety)
 
 // system returns the check that a run does not pass, or a check without a name.
@@ -350,7 +351,7 @@ func TestAHuntGoesOnWithFewClientsIfManyDoNotStartInTime(t *testing.T) {
 	s, _, _ := hunted(t, healthy, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			if run, _ := schedule.ParseSchedule(strings.NewReader(read(t, "", file))); run.Load.Clients > swarm.FewClients {
-				return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Environment, Obstacle: verdict.ClientProgram}}, nil
+				return verdict.Result{Summary: record.Summary{Verdict: verdict.Environment, Obstacle: record.ClientProgram}}, nil
 			}
 			return system(healthy).execute(ctx, file, out, 0)
 		}

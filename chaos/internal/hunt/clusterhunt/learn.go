@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/sets"
 )
 
@@ -30,7 +31,7 @@ func (s *drawing) learn(o *hunt.Outcome) {
 	case load.ValueSize == swarm.BacklogValueSize && fixed.ValueSize == 0:
 		s.Space.SmallBacklog = true
 		s.giveUp("values of 64 KiB", "a run with them timed out during warm-up; the client or the system may reject them")
-	case load.Clients > swarm.FewClients && fixed.Clients == 0 && !s.Space.SlowClients && o.Obstacle == verdict.ClientProgram:
+	case load.Clients > swarm.FewClients && fixed.Clients == 0 && !s.Space.SlowClients && o.Obstacle == record.ClientProgram:
 		s.Space.SlowClients = true
 		s.giveUp("many clients", "the client program timed out when many instances started at once")
 	case load.ValueSize == 0 || fixed.ValueSize > 0 || s.Space.SmallValues:

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 )
@@ -19,9 +20,9 @@ import (
 func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
 	testenv.Long(t)
 	failing := func(check string) verdict.Result {
-		return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail, Reason: "it broke", Failure: safety}, Checks: []verdict.Check{{Name: check, Verdict: verdict.Fail}}}
+		return verdict.Result{Summary: record.Summary{Verdict: verdict.Fail, Reason: "it broke", Failure: safety}, Checks: []verdict.Check{{Name: check, Verdict: verdict.Fail}}}
 	}
-	passing := verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}
+	passing := verdict.Result{Summary: record.Summary{Verdict: verdict.Pass}}
 	for _, c := range []struct {
 		tries []verdict.Result
 		then  error // nil: the next try lasts until the end of the hunt
@@ -67,7 +68,7 @@ func TestAChainThatDeliversSingleMessagesIsNotTriedWithOrdinaryBuilds(t *testing
 		h.UntilFail = true
 		h.Replay = func(context.Context, string, string) (verdict.Result, error) {
 			tries++
-			return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}, nil
+			return verdict.Result{Summary: record.Summary{Verdict: verdict.Pass}}, nil
 		}
 	})
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 )
 
@@ -42,7 +43,7 @@ func TestAFindingIsPrintedAtOnceAndTriedWithOrdinaryBuildsAfterTheList(t *testin
 		h.Parallel = 1
 		h.Say = func(line string) { said.WriteString(line + "\n") }
 		h.Replay = func(context.Context, string, string) (verdict.Result, error) {
-			return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}, nil
+			return verdict.Result{Summary: record.Summary{Verdict: verdict.Pass}}, nil
 		}
 	})
 

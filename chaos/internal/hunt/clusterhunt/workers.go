@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/sleep"
 )
 
@@ -90,7 +91,7 @@ func (s *searcher) adaptToMachine(ctx context.Context, o *hunt.Outcome, number i
 	if o.Interrupted {
 		return
 	}
-	if o.Obstacle == verdict.WrongDescription { // further runs could not be trusted
+	if o.Obstacle == record.WrongDescription { // further runs could not be trusted
 		s.End()
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/control"
@@ -199,7 +200,7 @@ func TestARecoveredPanicExplainsALateStallOnlyInADirectedOutageThatBeganWithIt(t
 		r.Bugs = []verdict.Bug{{Kind: "panic serving boom"}}
 		r.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: 6 * time.Second}}
 		r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, Interval: control.Interval{From: 36 * time.Second, To: time.Minute}}}
-		r.Served = verdict.Served{GapFrom: c.lastWrite, LongestGap: time.Minute}
+		r.Served = record.Served{GapFrom: c.lastWrite, LongestGap: time.Minute}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: c.kind}}}
 		r.Faults[0].From, r.Faults[0].To = 4*time.Second, time.Minute
 

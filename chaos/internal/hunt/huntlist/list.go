@@ -69,7 +69,7 @@ type Cell struct {
 
 	Evidence string `json:"evidence,omitempty"` // that the situation of a scenario arose, or why it has no result
 	Unjudged bool   `json:"unjudged,omitempty"` // a scenario of a demanded list has had all its runs, and none had a verdict
-	// WithoutWrite is the longest verdict.Summary.WithoutWrite of a scenario's runs, and Warning their first warning.
+	// WithoutWrite is the longest record.Summary.WithoutWrite of a scenario's runs, and Warning their first warning.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	Warning      string        `json:"warning,omitempty"`
 }

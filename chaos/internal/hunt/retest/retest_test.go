@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 )
 
@@ -152,7 +153,7 @@ func TestATryThatAnotherFailureHasEndedCountsForNoWait(t *testing.T) {
 		failed.Checks = []verdict.Check{{Name: check, Verdict: verdict.Fail}}
 		try.Verdict = verdict.Fail
 		try.Checks = []verdict.Check{{Name: check, Verdict: verdict.Pass}, {Name: "one leader per term", Verdict: verdict.Fail}}
-		try.Decided = &verdict.Decision{Check: "one leader per term"}
+		try.Decided = &record.Decision{Check: "one leader per term"}
 
 		test := Test{Symptom: check}
 		if test.Reaches(try, failed) != want {

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/harness"
@@ -115,7 +116,7 @@ func (s *Summary) callDoubts() (doubts []doubt) {
 func doubtOf(u Undecided) doubt {
 	d := doubt{text: "a run was inconclusive: " + u.Reason}
 	switch u.Check {
-	case string(verdict.WrongDescription): // the reason says what to correct
+	case string(record.WrongDescription): // the reason says what to correct
 	case PosixDisk:
 		d.text = u.Reason
 		d.notPromised = []string{PosixDisk}

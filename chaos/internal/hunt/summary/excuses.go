@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 )
 
 // ExcusedRuns counts the runs in which one cause has kept a check from failing, without a warning. Run and Quote describe the first one.
@@ -21,7 +21,7 @@ func (e ExcusedRuns) String() string {
 }
 
 // AddExcuses counts a run once for each cause. Those with a warning are among the warnings.
-func (s *Summary) AddExcuses(run string, excuses []verdict.Excuse) {
+func (s *Summary) AddExcuses(run string, excuses []record.Excuse) {
 	counted := map[string]bool{}
 	for _, e := range excuses {
 		counted[e.Cause] = counted[e.Cause] || e.Warning != ""

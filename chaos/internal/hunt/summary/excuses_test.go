@@ -4,15 +4,15 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/chaos/internal/record"
 )
 
 func TestAHuntCountsEachRunOnceForEachExcuseWithoutAWarning(t *testing.T) {
-	silent := verdict.Excuse{Cause: "no node could lead", Quote: "no leader for 22s"}
+	silent := record.Excuse{Cause: "no node could lead", Quote: "no leader for 22s"}
 	var s Summary
-	s.AddExcuses("kill-all", []verdict.Excuse{silent, silent, {Cause: "a storm", Warning: "a stall"}})
-	s.AddExcuses("halves", []verdict.Excuse{silent})
+	s.AddExcuses("kill-all", []record.Excuse{silent, silent, {Cause: "a storm", Warning: "a stall"}})
+	s.AddExcuses("halves", []record.Excuse{silent})
 
 	console := document.Console(s.whatWasNotCovered()...)
 	const want = "in 2 runs, because no node could lead; first in kill-all: no leader for 22s"

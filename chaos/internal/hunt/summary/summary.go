@@ -121,7 +121,7 @@ const TooExpensive = "too expensive"
 // NodeTrouble is the Undecided.Check of the runs in which a node has hung, looped or died. One of them keeps a hunt from passing.
 const NodeTrouble = "a node has hung, looped or died"
 
-// Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
+// Livelock is the Undecided.Check of the runs with a record.Summary.UnprovenFlood.
 const Livelock = "livelock"
 
 // PosixDisk is the Undecided.Check of a run that has failed on the disk of POSIX, and not in its repetition on the usual one.

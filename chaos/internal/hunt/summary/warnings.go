@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Warning is a group of verdict.Summary.Warnings of one kind. Its fields describe the first one.
+// Warning is a group of record.Summary.Warnings of one kind. Its fields describe the first one.
 type Warning struct {
 	Run  string `json:"run"` // the scenario, or what a drawn run does
 	Text string `json:"text"`

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
@@ -15,7 +16,7 @@ import (
 //
 // A test in Go can have checkers of its own, which only that test can execute. Their results in check.json stay in the verdict, and no other
 // checker takes their place.
-func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (Result, error) {
+func JudgeAgain(ctx context.Context, r record.Record, dir string, o judging.Options) (Result, error) {
 	if r.Application != nil {
 		return Judge(ctx, r), nil
 	}

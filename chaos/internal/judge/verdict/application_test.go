@@ -8,15 +8,16 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 )
 
 // recovered is the record of an application that has survived a crash of its database.
-func recovered() Record {
+func recovered() record.Record {
 	crash := fault.Record{Number: 1, Fault: fault.Fault{Kind: fault.Crash, Target: "db"}, Nodes: []string{"db"},
 		Members: []string{"api", "db"},
 		From:    time.Second, InForce: time.Second, To: 2 * time.Second, HealedAt: 2 * time.Second,
 		Evidence: fault.Evidence{Outcome: fault.Verified}}
-	r := Record{Planned: []string{"crash db"}, Healed: &Healed{}}
+	r := record.Record{Planned: []string{"crash db"}, Healed: &record.Healed{}}
 	r.Faults, r.Application = []fault.Record{crash}, &application.Record{
 		Containers: []application.Container{{Name: "api", Service: "api"}, {Name: "db", Service: "db"}}, Bound: 30 * time.Second,
 		Recoveries: []application.Recovery{{Fault: 1, From: 2 * time.Second}, {From: 2 * time.Second}},
@@ -25,35 +26,35 @@ func recovered() Record {
 }
 
 func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
-	trouble := func(symptom application.Symptom) func(*Record) {
-		return func(r *Record) {
+	trouble := func(symptom application.Symptom) func(*record.Record) {
+		return func(r *record.Record) {
 			r.Application.Recoveries = []application.Recovery{{Fault: 1, From: 2 * time.Second, Took: 30 * time.Second,
 				Troubles: []application.Trouble{
 					{Service: "api", Container: "api", Symptom: symptom, Detail: "is " + string(symptom), Since: time.Second}}}}
 		}
 	}
-	invariant := func(i application.Invariant) func(*Record) {
+	invariant := func(i application.Invariant) func(*record.Record) {
 		i.Name = "charged once"
-		return func(r *Record) { r.Application.Invariants = []application.Invariant{i} }
+		return func(r *record.Record) { r.Application.Invariants = []application.Invariant{i} }
 	}
 	for name, c := range map[string]struct {
-		change func(*Record)
+		change func(*record.Record)
 		want   Verdict
 		says   string
 	}{
-		"all works":           {func(*Record) {}, Pass, "2 services recovered from 1 fault; no data was checked"},
+		"all works":           {func(*record.Record) {}, Pass, "2 services recovered from 1 fault; no data was checked"},
 		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not recover: after fault #1 (kill db), api is unhealthy"},
 		"the lab cannot look": {trouble(application.Unseen), Unknown, "api is not seen"},
-		"no look at the end": {func(r *Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
+		"no look at the end": {func(r *record.Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
 			"before the final check"},
-		"a fault is unproven":  {func(r *Record) { r.Faults[0].Evidence.Outcome = fault.Indeterminate }, Unknown, "not verified"},
-		"a fault is left out":  {func(r *Record) { r.Planned = append(r.Planned, "pause api") }, Unknown, "never injected"},
+		"a fault is unproven":  {func(r *record.Record) { r.Faults[0].Evidence.Outcome = fault.Indeterminate }, Unknown, "not verified"},
+		"a fault is left out":  {func(r *record.Record) { r.Planned = append(r.Planned, "pause api") }, Unknown, "never injected"},
 		"an invariant holds":   {invariant(application.Invariant{Runs: 3, Final: true}), Pass, "1 invariant held"},
 		"it is violated":       {invariant(application.Invariant{Runs: 3, Output: "7\n9"}), Fail, `"charged once" is violated: 7, 9`},
 		"even without a fault": {invariant(application.Invariant{Runs: 1, Output: "7", Faultless: true}), Fail, "without any fault"},
 		"it never ran":         {invariant(application.Invariant{Problem: "psql: not found"}), Unknown, "it never gave a result: psql: not found"},
 		"not at the end":       {invariant(application.Invariant{Runs: 3}), Unknown, "did not run at the end"},
-		"a heal has failed": {func(r *Record) {
+		"a heal has failed": {func(r *record.Record) {
 			trouble(application.Down)(r)
 			r.Healed.Problems = []string{"fault #1 may still be in force"}
 		}, Unknown, "not fully healed"},
@@ -71,7 +72,7 @@ func TestAServiceBesideAClusterThatIsNoLongerHealthyFailsTheRun(t *testing.T) {
 	beside := recovered().Application
 	beside.Recoveries[1].Troubles = []application.Trouble{{Service: "api", Container: "api", Symptom: application.Unhealthy,
 		Detail: "is sick"}}
-	got := Judge(t.Context(), Record{Beside: beside})
+	got := Judge(t.Context(), record.Record{Beside: beside})
 	if got.Verdict != Fail || !strings.HasPrefix(got.Reason, "api does not recover: api is sick") {
 		t.Errorf("the verdict is %s (%s)", got.Verdict, got.Reason)
 	}
@@ -130,23 +131,23 @@ func TestASlowRecoveryIsToldFromNone(t *testing.T) {
 }
 
 func TestACheckThatTheRunHasSkippedDoesNotPass(t *testing.T) {
-	sickDB := func(r *Record) {
+	sickDB := func(r *record.Record) {
 		r.Application.Recoveries[0].Troubles = []application.Trouble{{Service: "db", Container: "db", Symptom: application.Unhealthy}}
 	}
 
 	for name, c := range map[string]struct {
 		check  string
-		change func(*Record)
+		change func(*record.Record)
 	}{
-		"its server has failed": {"api works again", func(r *Record) {
+		"its server has failed": {"api works again", func(r *record.Record) {
 			sickDB(r)
 			r.Application.Links = []application.Link{{Client: "api", Server: "db"}}
 		}},
-		"the wait was interrupted": {"api works again", func(r *Record) {
+		"the wait was interrupted": {"api works again", func(r *record.Record) {
 			sickDB(r)
 			r.Interrupted = true
 		}},
-		"a burst has locked it out": {"the load of api succeeds", func(r *Record) {
+		"a burst has locked it out": {"the load of api succeeds", func(r *record.Record) {
 			r.Application.Load = []application.Command{{Service: "api"}}
 			r.Application.LockedOut = true
 		}},

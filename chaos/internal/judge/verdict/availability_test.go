@@ -18,9 +18,9 @@ import (
 
 // lively returns a run of 45 s with a fault from 10 s to 30 s. Client 1 tries all nodes, and has one successful operation per
 // second.
-func lively() (Record, []linearizability.Operation) {
+func lively() (record.Record, []linearizability.Operation) {
 	sec := time.Second
-	r := Record{Summary: Summary{
+	r := record.Record{Summary: record.Summary{
 		Faults: []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Crash}, Members: five[:3], From: 10 * sec, To: 30 * sec, Evidence: fault.Evidence{Outcome: fault.Verified}, Effect: fault.Effect{Down: []string{"n1"}}}},
 	}, Observed: monitoring.Observed{Leaderless: []control.Interval{{From: 10 * sec, To: 11 * sec}}}}
 	var ops []linearizability.Operation
@@ -32,7 +32,7 @@ func lively() (Record, []linearizability.Operation) {
 }
 
 // availabilityOf returns the result of the availability check.
-func availabilityOf(b Bounds, r Record, clients []int, ops []linearizability.Operation) Check {
+func availabilityOf(b record.Bounds, r record.Record, clients []int, ops []linearizability.Operation) Check {
 	r.Bounds, r.TryAll, r.History.Operations = b, clients, ops
 	j := &judge{Record: r}
 	j.result.Gaps = timesWithoutLeader(record.TimelineOf(r.Faults...), r.Observed)
@@ -40,7 +40,7 @@ func availabilityOf(b Bounds, r Record, clients []int, ops []linearizability.Ope
 }
 
 // silence makes all operations fail while no node leads.
-func silence(r Record, ops []linearizability.Operation) {
+func silence(r record.Record, ops []linearizability.Operation) {
 	for i, op := range ops {
 		if slices.ContainsFunc(r.Observed.Leaderless, func(gap control.Interval) bool { return op.Return > gap.From && op.Return < gap.To }) {
 			ops[i].Outcome = linearizability.Failed
@@ -50,7 +50,7 @@ func silence(r Record, ops []linearizability.Operation) {
 
 // limitMemory changes the fault of a run: the kernel kills two of three nodes at the given time, and they run again at 30 s. There is
 // no leader from 10 s to 30 s.
-func limitMemory(r *Record, killed time.Duration) {
+func limitMemory(r *record.Record, killed time.Duration) {
 	w := &r.Faults[0]
 	w.Fault.Kind, w.Nodes, w.Effect.Down = fault.Memory, []string{"n1", "n2"}, []string{"n1", "n2"}
 	down := control.Interval{From: killed, To: w.To}
@@ -58,7 +58,7 @@ func limitMemory(r *Record, killed time.Duration) {
 }
 
 // starve changes the fault of a run: one node lacks memory while n1 leads, and is not killed. There is no leader from 10 s to 22 s.
-func starve(r *Record, node string) {
+func starve(r *record.Record, node string) {
 	w := &r.Faults[0]
 	w.Fault.Kind, w.Nodes, w.Leader, w.Effect.Down = fault.Memory, []string{node}, "n1", nil
 	r.Observed.Leaderless[0].To = 22 * time.Second
@@ -66,60 +66,60 @@ func starve(r *Record, node string) {
 
 func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 	clients := []int{1}
-	bounds := Bounds{}.Or(3, harness.Pace{})
+	bounds := record.Bounds{}.Or(3, harness.Pace{})
 	for _, row := range []struct {
 		name  string
-		spoil func(*Record, []linearizability.Operation)
+		spoil func(*record.Record, []linearizability.Operation)
 		want  Verdict
 		says  string
 	}{
-		{"a correct run", func(*Record, []linearizability.Operation) {}, Pass, ""},
-		{"no leader for long", func(r *Record, _ []linearizability.Operation) { r.Observed.Leaderless[0].To = 21 * time.Second }, Fail, "no leader for 11s although a majority was connected; the limit is 10s"},
-		{"no leader while a fault left no majority", func(r *Record, _ []linearizability.Operation) {
+		{"a correct run", func(*record.Record, []linearizability.Operation) {}, Pass, ""},
+		{"no leader for long", func(r *record.Record, _ []linearizability.Operation) { r.Observed.Leaderless[0].To = 21 * time.Second }, Fail, "no leader for 11s although a majority was connected; the limit is 10s"},
+		{"no leader while a fault left no majority", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To = 31 * time.Second
 			r.Faults[0].Effect.Down = []string{"n1", "n2"}
 		}, Pass, ""},
-		{"no leader for 11 s after the majority had returned", func(r *Record, _ []linearizability.Operation) {
+		{"no leader for 11 s after the majority had returned", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To = 41 * time.Second
 			r.Faults[0].Effect.Down = []string{"n1", "n2"}
 		}, Fail, "no leader for 11s"},
-		{"no leader until a busy container engine had restarted the majority", func(r *Record, _ []linearizability.Operation) {
+		{"no leader until a busy container engine had restarted the majority", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To = 45 * time.Second
 			r.Faults[0].Effect.Down, r.Faults[0].HealedAt = []string{"n1", "n2"}, 44*time.Second
 		}, Pass, ""},
-		{"no leader while a majority was down because of a fault without evidence", func(r *Record, _ []linearizability.Operation) {
+		{"no leader while a majority was down because of a fault without evidence", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To = 31 * time.Second
 			r.Faults[0].Effect.Down, r.Faults[0].Evidence.Outcome = []string{"n1", "n2"}, fault.Skipped
 		}, Pass, ""},
-		{"no leader until the kernel killed the majority at 22 s", func(r *Record, _ []linearizability.Operation) {
+		{"no leader until the kernel killed the majority at 22 s", func(r *record.Record, _ []linearizability.Operation) {
 			limitMemory(r, 22*time.Second)
 		}, Unknown, "no leader for 12s"},
-		{"no leader while the leader lacked memory", func(r *Record, _ []linearizability.Operation) { starve(r, "n1") }, Unknown, "no leader for 12s"},
-		{"no leader while a follower lacked memory", func(r *Record, _ []linearizability.Operation) { starve(r, "n2") }, Fail, "no leader for 12s"},
-		{"no leader while the leader of a store with failover lacked memory", func(r *Record, _ []linearizability.Operation) {
+		{"no leader while the leader lacked memory", func(r *record.Record, _ []linearizability.Operation) { starve(r, "n1") }, Unknown, "no leader for 12s"},
+		{"no leader while a follower lacked memory", func(r *record.Record, _ []linearizability.Operation) { starve(r, "n2") }, Fail, "no leader for 12s"},
+		{"no leader while the leader of a store with failover lacked memory", func(r *record.Record, _ []linearizability.Operation) {
 			starve(r, "n1")
 			r.HasFailover = true
 		}, Fail, "no leader for 12s"},
-		{"no leader after the kernel killed the majority at 15 s", func(r *Record, _ []linearizability.Operation) {
+		{"no leader after the kernel killed the majority at 15 s", func(r *record.Record, _ []linearizability.Operation) {
 			limitMemory(r, 15*time.Second)
 		}, Pass, ""},
-		{"no leader while the lab did not forward connections", func(r *Record, _ []linearizability.Operation) {
+		{"no leader while the lab did not forward connections", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []control.Interval{{From: 15 * time.Second, To: 24 * time.Second}}
 		}, Pass, ""},
-		{"no leader after the lab had not forwarded connections", func(r *Record, _ []linearizability.Operation) {
+		{"no leader after the lab had not forwarded connections", func(r *record.Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []control.Interval{{From: 5 * time.Second, To: 11 * time.Second}}
 		}, Fail, "no leader for 13s"},
-		{"a client without a successful operation for 18 s", func(_ *Record, ops []linearizability.Operation) {
+		{"a client without a successful operation for 18 s", func(_ *record.Record, ops []linearizability.Operation) {
 			for i := 12; i < 30; i++ {
 				ops[i].Outcome = linearizability.Failed
 			}
 		}, Fail, "client 1 was not served for 18s"},
-		{"a client program that needs 18 s to start", func(_ *Record, ops []linearizability.Operation) {
+		{"a client program that needs 18 s to start", func(_ *record.Record, ops []linearizability.Operation) {
 			for i := 12; i < 30; i++ {
 				ops[i].Outcome, ops[i].Starting = linearizability.Failed, true
 			}
 		}, Pass, ""},
-		{"a client without a successful operation until the end of the load", func(_ *Record, ops []linearizability.Operation) {
+		{"a client without a successful operation until the end of the load", func(_ *record.Record, ops []linearizability.Operation) {
 			for i := 12; i < 45; i++ {
 				ops[i].Outcome = linearizability.Unknown
 			}
@@ -183,7 +183,7 @@ func TestALongWaitIsAFailureUnlessTheFaultCanExplainIt(t *testing.T) {
 		for i := 10; i < 34; i++ {
 			ops[i].Outcome = linearizability.Unknown
 		}
-		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != row.want || !strings.Contains(c.Reason, "no leader for") {
+		if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != row.want || !strings.Contains(c.Reason, "no leader for") {
 			t.Errorf("clients were not served for 24 s, and the fault %s lasted %v: want %s, got %+v", row.fault, w.To-w.From, row.want, c)
 		}
 	}
@@ -199,7 +199,7 @@ func TestASlowDiskExplainsALongWaitOnlyWhileItsNodeLeads(t *testing.T) {
 		for i := 10; i < 34; i++ {
 			ops[i].Outcome = linearizability.Unknown
 		}
-		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != want {
+		if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != want {
 			t.Errorf("n1 led, and %s had the slow disk: want %s, got %+v", node, want, c)
 		}
 	}
@@ -237,7 +237,7 @@ func TestALongWaitDuringAPartitionIsAFailureUnlessASecondFaultCanExplainIt(t *te
 			r.Faults = append(r.Faults, w)
 		}
 		silence(r, ops)
-		if c := availabilityOf(Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops); c.Verdict != row.want || !strings.Contains(c.Reason, "no leader for 24s") {
+		if c := availabilityOf(record.Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops); c.Verdict != row.want || !strings.Contains(c.Reason, "no leader for 24s") {
 			t.Errorf("a partition left no leader for 24 s, and the second fault was %+v: want %s because of the missing leader, got %+v", row, row.want, c)
 		}
 	}
@@ -247,12 +247,12 @@ func TestWithoutAnyStatusReportTheTimeWithoutALeaderIsUnknown(t *testing.T) {
 	r, ops := lively()
 	r.Observed.Leaderless[0].To = 40 * time.Second
 	r.Observed.Samples, r.Observed.Failed = 100, 100
-	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Unknown || !strings.Contains(c.Reason, "no node ever reported its status") {
+	if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Unknown || !strings.Contains(c.Reason, "no node ever reported its status") {
 		t.Errorf("each request for a status failed, so want UNKNOWN, got %+v", c)
 	}
 	r.Observed.Failed = 99
 	silence(r, ops)
-	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail {
+	if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail {
 		t.Errorf("a node reported its status, and no node led for 30 s, so want FAIL, got %+v", c)
 	}
 }
@@ -315,7 +315,7 @@ func TestTooManyElectionsDuringAFaultThatNeedsNoneAreAFailure(t *testing.T) {
 			r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: 11*sec + time.Duration(i)*sec, Term: uint64(3 + i)})
 		}
 		r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: 31 * sec, Term: 99}) // after the fault
-		c := availabilityOf(Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops)
+		c := availabilityOf(record.Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops)
 		if c.Verdict != row.want || (row.most > 0) != strings.Contains(c.Looked, humanize.Count(row.most, "new term")+" during fault #1") || (c.Verdict == Fail) != strings.Contains(c.Reason, "although the leader n1 could reach a majority") {
 			t.Errorf("%s: the availability check returned %+v; want %s, and %d new terms during the fault", row.name, c, row.want, row.most)
 		}
@@ -341,7 +341,7 @@ func TestATimeWithoutALeaderIsNoFailureWhileClientsAreServed(t *testing.T) {
 		ops[i].Kind = []linearizability.Kind{linearizability.Get, linearizability.Put}[i%2]
 	}
 	r.Observed.Leaderless[0].To = 44 * time.Second
-	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Pass || !strings.Contains(c.Looked, "the nodes reported no leader for 34s, but clients were served") {
+	if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Pass || !strings.Contains(c.Looked, "the nodes reported no leader for 34s, but clients were served") {
 		t.Errorf("reads and writes succeeded all the time, so want PASS, got %+v", c)
 	}
 	for i := 10; i < 44; i++ {
@@ -349,7 +349,7 @@ func TestATimeWithoutALeaderIsNoFailureWhileClientsAreServed(t *testing.T) {
 			ops[i].Outcome = linearizability.Unknown
 		}
 	}
-	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail || !strings.Contains(c.Reason, "no leader for 33s") {
+	if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail || !strings.Contains(c.Reason, "no leader for 33s") {
 		t.Errorf("only reads succeeded, which some stores execute without a leader, so want FAIL, got %+v", c)
 	}
 }
@@ -361,7 +361,7 @@ func TestAClientDoesNotWaitWhileTheWorkloadHasNoOperationForIt(t *testing.T) {
 		for i := 12; i < idleUntil; i++ {
 			ops[i].Client = 2
 		}
-		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Pass {
+		if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Pass {
 			t.Errorf("the client is idle %s: want PASS, got %+v", name, c)
 		}
 	}
@@ -375,7 +375,7 @@ func TestAClientThatIsRefusedAtOnceWaitsDuringItsUsualPauses(t *testing.T) {
 			ops[i].Client = 2
 		}
 	}
-	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail {
+	if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail {
 		t.Errorf("the client is refused every 5 s for 34 s: want FAIL, got %+v", c)
 	}
 }
@@ -391,7 +391,7 @@ func TestAnOpenStreamDoesNotShowThatTheStoreServes(t *testing.T) {
 			ops[i].Kind, ops[i].Outcome = "change", linearizability.Failed
 		}
 		r.Faults[0].Fault.Target, r.Faults[0].Nodes, r.Faults[0].Quorum = fault.One, []string{"n1"}, true
-		if got := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); got.Verdict != want {
+		if got := availabilityOf(record.Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); got.Verdict != want {
 			t.Errorf("with failover=%v: got %+v, want %s", failover, got, want)
 		}
 	}
@@ -419,7 +419,7 @@ func TestPutsThatFailAfterTheLastFaultCountOnlyIfTheyOnceWorkedAndTriedAllNodes(
 			}
 			ops = append(ops, op)
 		}
-		if got := availabilityOf(Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != c.want {
+		if got := availabilityOf(record.Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != c.want {
 			t.Errorf("%s: want %s, got %+v", c.name, c.want, got)
 		}
 	}
@@ -435,7 +435,7 @@ func TestASetThatTakesNoElementAfterTheLastFaultIsNotAvailable(t *testing.T) {
 		}
 		ops = append(ops, op)
 	}
-	if got := availabilityOf(Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != Fail {
+	if got := availabilityOf(record.Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != Fail {
 		t.Errorf("want FAIL, got %+v", got)
 	}
 }

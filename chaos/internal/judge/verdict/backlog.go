@@ -40,7 +40,7 @@ func (j *judge) throughputDuring(during control.Interval) float64 {
 
 // appliedBySecond returns the highest index that any node had applied by the end of each second of the run.
 func (j *judge) appliedBySecond() (applied []uint64) {
-	for _, samples := range j.samples {
+	for _, samples := range j.Samples {
 		for _, s := range samples {
 			second := int(s.At / time.Second)
 			for len(applied) <= second {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/linearizability"
 )
 
@@ -12,7 +13,7 @@ func (c *cluster) hangWrites() *cluster {
 	for i, op := range c.History.Operations {
 		if op.Kind == linearizability.Put && isTroubled(op.Call) {
 			c.History.Operations[i].Outcome = linearizability.Unknown
-			c.History.Operations[i].Return = op.Call + OperationMax
+			c.History.Operations[i].Return = op.Call + record.OperationMax
 		}
 	}
 	return c
@@ -20,7 +21,7 @@ func (c *cluster) hangWrites() *cluster {
 
 // applying changes the applied index in each status.
 func (c *cluster) applying(index func(usual uint64) uint64) *cluster {
-	for _, samples := range c.samples {
+	for _, samples := range c.Samples {
 		for _, s := range samples {
 			s.Status.Applied = index(s.Status.Applied)
 		}

@@ -34,7 +34,7 @@ func TestNoServiceIsExpectedWhileTheMajorityWaitsForTCP(t *testing.T) {
 			Number: 1, Fault: fault.Fault{Kind: fault.Partition}, Members: members, Effect: fault.Effect{Down: []string{"n1"}}, Evidence: verified,
 			From: time.Second, To: 31 * time.Second, ResentAt: resent,
 		}
-		j := &judge{Record: Record{Summary: Summary{Faults: []fault.Record{cut, crash}}, Functions: []linearizability.Kind{linearizability.Put}}}
+		j := &judge{Record: record.Record{Summary: record.Summary{Faults: []fault.Record{cut, crash}}, Functions: []linearizability.Kind{linearizability.Put}}}
 		if c := j.checkCoverage(); strings.Contains(c.Looked, "there was no quorum: #2") != want {
 			t.Errorf("with a retransmission at %v, want the crash exempt: %v; got %+v", resent, want, c)
 		}

@@ -56,7 +56,7 @@ func firstOfEachKind(node string, all []panics.Report) (bugs []Bug) {
 }
 
 // bugsOf returns Result.Bugs, without the reports for which an exit stands.
-func bugsOf(logs []NodeLog, exits ...diagnosis.Exit) (bugs []Bug) {
+func bugsOf(logs []nodeLog, exits ...diagnosis.Exit) (bugs []Bug) {
 	for _, log := range logs {
 		for _, b := range log.reports {
 			standsForIt := func(exit diagnosis.Exit) bool { return exit.IsSymptom() && exit.HasReason(b.Node, b.Line) }

@@ -15,9 +15,9 @@ import (
 func TestReportsOfBugsHaveOneKindForEachMessage(t *testing.T) {
 	const first = "10:00:01 http: panic serving 10.0.0.1:4711: no key k7\ngoroutine 7 [running]:\n"
 	const later = "10:00:09 http: panic serving 10.0.0.2:4999: no key k9\npanic: index out of range [5]\nWARNING: DATA RACE\n"
-	bugs := bugsOf([]NodeLog{
-		{Node: "n1", reports: firstOfEachKind("n1", panics.Find(first))},
-		{Node: "n2", reports: firstOfEachKind("n2", panics.Find(later))},
+	bugs := bugsOf([]nodeLog{
+		{reports: firstOfEachKind("n1", panics.Find(first))},
+		{reports: firstOfEachKind("n2", panics.Find(later))},
 	})
 	var kinds []string
 	for _, b := range bugs {
@@ -48,7 +48,7 @@ func TestAnExitStandsForItsOwnReportUnlessThatIsOfGo(t *testing.T) {
 		log  string
 		want int
 	}{{rustPanic, 0}, {"panic: no entry\n", 1}, {"AssertionError: other\n" + rustPanic, 1}} {
-		got := bugsOf([]NodeLog{{Node: "n1", reports: firstOfEachKind("n1", panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
+		got := bugsOf([]nodeLog{{reports: firstOfEachKind("n1", panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
 		if len(got) != c.want {
 			t.Errorf("got %q from %q", got, c.log)
 		}

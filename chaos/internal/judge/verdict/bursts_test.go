@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 )
 
@@ -21,7 +22,7 @@ func outage(kind fault.Kind, unsettled bool, until time.Duration) Check {
 		r.Faults = append(r.Faults, f)
 	}
 	silence(r, ops)
-	return availabilityOf(Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops)
+	return availabilityOf(record.Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops)
 }
 
 func TestAStoreIsBlamedOnlyForWaitsInWhichItHadTimeAndWork(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
@@ -47,7 +48,7 @@ func (j *judge) notHealed() []control.Interval {
 		return times
 	}
 
-	onlyHealsFailed := len(failed) == len(j.Healed.Problems) && checkHealed(Healed{Nodes: j.Healed.Nodes}).Verdict == Pass
+	onlyHealsFailed := len(failed) == len(j.Healed.Problems) && checkHealed(record.Healed{Nodes: j.Healed.Nodes}).Verdict == Pass
 	if onlyHealsFailed {
 		times[0].From = slices.MinFunc(failed, func(a, b control.Interval) int { return cmp.Compare(a.To, b.To) }).To
 	}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
@@ -18,7 +19,7 @@ import (
 
 // checkHealed checks after the last heal that every node runs and that every heal succeeded. If a process ended by itself, the
 // verdict is Fail. If a signal ended the process, or a heal failed, the store may not be to blame, so the verdict is Unknown.
-func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
+func checkHealed(h record.Healed, exits ...diagnosis.Exit) Check {
 	c := Check{Verdict: Pass, Looked: humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
 	if len(h.Nodes) == 0 { // an application has a check for each service
 		c.Looked = "the result of each heal"
@@ -29,7 +30,7 @@ func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
 
 	reasons := h.Problems
 	for _, n := range h.Nodes {
-		verdict, reason := n.Survived()
+		verdict, reason := Survived(n)
 		c.Verdict = Worst(c.Verdict, verdict)
 		for _, exit := range exits {
 			if exit.Node == n.Node && exit.Line != "" {
@@ -45,7 +46,7 @@ func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
 }
 
 // Survived returns Pass if the node runs, and the lab has not missed a restart. Otherwise, it also returns the reason.
-func (s Survivor) Survived() (Verdict, string) {
+func Survived(s record.Survivor) (Verdict, string) {
 	node := s.Node
 	found := s.Process
 	restarted := !s.Started.IsZero() && !found.Started.Equal(s.Started)
@@ -68,7 +69,7 @@ func (s Survivor) Survived() (Verdict, string) {
 	return Fail, fmt.Sprintf("%s exited unexpectedly with code %d", node, found.Exit)
 }
 
-func checkConverged(c Converged) Check {
+func checkConverged(c record.Converged) Check {
 	if c.Unreported != "" {
 		return Check{Verdict: Nothing, Looked: notChecked(c.Unreported)}
 	}
@@ -102,7 +103,7 @@ func (j *judge) sayUnreadable(_ sighting, c Check) Check {
 	return c
 }
 
-func checkFinalReads(f FinalReads) Check {
+func checkFinalReads(f record.FinalReads) Check {
 	c := passing(f.OK, fmt.Sprintf("%s ok on %s", humanize.Thousands(f.OK), humanize.Count(len(f.Nodes), "node")))
 	unread := sets.Except(f.Nodes, f.Complete)
 	switch {
@@ -117,7 +118,7 @@ func checkFinalReads(f FinalReads) Check {
 	return c
 }
 
-func checkClosed(e Closed) Check {
+func checkClosed(e record.Closed) Check {
 	if e.Unlisted {
 		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (control.Sweeper)")}
 	}
@@ -134,35 +135,6 @@ func checkClosed(e Closed) Check {
 }
 
 func notChecked(why string) string { return "not checked: " + why }
-
-// Unreported returns an empty string if the nodes report the values that the check compares, and otherwise the reason. The check is
-// "converged" or a monitoring.Rule.
-func (r Record) Unreported(check string, seen monitoring.Observed) string {
-	if r.NoMonitor != "" || check == string(monitoring.OneLeaderPerTerm) {
-		return r.NoMonitor
-	}
-	if check == string(monitoring.CommitMonotonic) && seen.Commit > 0 {
-		return ""
-	}
-	if r.NoState != "" || seen.Samples == seen.Failed {
-		return r.NoState
-	}
-
-	value := "a commit index"
-	reported := seen.Commit > 0
-	switch check {
-	case checklist.Converged:
-		value = "an applied index"
-		reported = seen.Applied > 0
-	case string(monitoring.EqualStateHash):
-		value = "a state hash"
-		reported = seen.Hashes > 0
-	}
-	if !reported {
-		return "no node reported " + value
-	}
-	return ""
-}
 
 // checkInvariant checks a monitoring.Rule, such as "one leader per term", with the values that the monitor has observed.
 func checkInvariant(rule monitoring.Rule, seen monitoring.Observed, unreported string) Check {
@@ -247,11 +219,11 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 }
 
 // checkPanics searches the logs of the nodes and services for reports of bugs, such as panics. The parameter `missing` says why logs are missing.
-func checkPanics(logs []NodeLog, missing string) Check {
+func checkPanics(logs []nodeLog, missing string) Check {
 	c := passing(len(logs), "")
 	bytes := 0
 	for _, log := range logs {
-		bytes += log.Bytes
+		bytes += len(log.Text)
 		if log.Error != "" {
 			missing = strings.TrimPrefix(missing+"; "+log.Error, "; ")
 		}

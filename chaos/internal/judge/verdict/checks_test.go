@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -50,11 +51,11 @@ func TestAReplyThatReportsAnInternalErrorIsAFailure(t *testing.T) {
 		{ID: 1, Node: "n1", Kind: linearizability.Get, Key: "k", Result: linearizability.Result{Outcome: linearizability.OK}},
 		{ID: 2, Node: "n3", Kind: linearizability.Delete, Key: "k", Result: linearizability.Result{Outcome: linearizability.Unknown, Error: "504"}},
 	}
-	if c := checkServerErrors(ops, Record{}.answeredBy); c.Verdict != Pass {
+	if c := checkServerErrors(ops, record.Record{}.AnsweredBy); c.Verdict != Pass {
 		t.Errorf("without a server error, the check returned %+v, want PASS", c)
 	}
 	ops[1].Error, ops[1].Bug = "500 Internal Server Error", true
-	if c := checkServerErrors(append(ops, ops[1]), Record{}.answeredBy); c.Verdict != Fail || c.Reason != "n3 replied to the delete of key k (operation #2) with the error 500 Internal Server Error (and 1 more)" {
+	if c := checkServerErrors(append(ops, ops[1]), record.Record{}.AnsweredBy); c.Verdict != Fail || c.Reason != "n3 replied to the delete of key k (operation #2) with the error 500 Internal Server Error (and 1 more)" {
 		t.Errorf("for two server errors, the check returned %+v; want FAIL with the text of the first error and `(and 1 more)`", c)
 	}
 }
@@ -118,10 +119,10 @@ func TestAPanicInTheLogOfOneNodeIsAFailure(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2"}, nil).NodeLogs, c.collected); got.Verdict != c.want {
+		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2"}, nil).logs, c.collected); got.Verdict != c.want {
 			t.Errorf("%s: got %+v, want %s", name, got, c.want)
 		}
-		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil).NodeLogs, ""); c.want == Pass && got.Verdict != Unknown {
+		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil).logs, ""); c.want == Pass && got.Verdict != Unknown {
 			t.Errorf("%s: without the log of one node, checkPanics returned %+v, want UNKNOWN", name, got)
 		}
 	}
@@ -200,7 +201,7 @@ func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
 
 func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
 	for want, complete := range map[Verdict][]string{Unknown: {"n1", "n2"}, Fail: {"n1"}} {
-		j := &judge{Record: Record{Converged: &Converged{Nodes: 2, Error: "n2: 404 Not Found", Unreadable: "n2"}, Final: &FinalReads{Complete: complete}}}
+		j := &judge{Record: record.Record{Converged: &record.Converged{Nodes: 2, Error: "n2: 404 Not Found", Unreadable: "n2"}, Final: &record.FinalReads{Complete: complete}}}
 		j.settled()
 		if c := j.result.Checks[0]; c.Name != checklist.Converged || c.Verdict != want {
 			t.Errorf("the final reads succeeded on %v: want %s, got %+v", complete, want, c)

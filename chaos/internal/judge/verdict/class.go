@@ -37,15 +37,3 @@ func (c Check) Is(wanted ...Class) bool {
 func (c Check) WhyUnchecked() string {
 	return strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), notChecked(""))
 }
-
-// Obstacle is the cause of a run without a verdict, for programs.
-type Obstacle string
-
-// ClientProgram means that the client program gave no valid answers in time.
-const ClientProgram Obstacle = "client-program"
-
-// WrongDescription means that the replies of the nodes do not fit what the user has said about them.
-const WrongDescription Obstacle = "wrong-description"
-
-// LostNode means that virtual time could not continue a node, as after a loop that hardly lets the clock advance, or that its status hangs.
-const LostNode Obstacle = "lost-node"

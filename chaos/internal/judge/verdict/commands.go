@@ -144,7 +144,7 @@ func (j *judge) mayHaveJoined(seen sighting) bool {
 	}
 
 	if v.Ended {
-		return slices.ContainsFunc(j.samples[v.Node], func(s monitoring.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
+		return slices.ContainsFunc(j.Samples[v.Node], func(s monitoring.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
 	}
 	return v.Started > 0 && v.Started+joinMax > command.From
 }
@@ -360,7 +360,7 @@ func (j *judge) leftOldSnapshot(c operator.Command) bool {
 		return false
 	}
 
-	samples := j.samples[c.At]
+	samples := j.Samples[c.At]
 	tells := slices.ContainsFunc(samples, func(s monitoring.Sample) bool { return s.Status != nil && s.Status.Snapshot > 0 })
 	later := slices.IndexFunc(samples, func(s monitoring.Sample) bool { return s.Status != nil && s.At > c.To+time.Second })
 	return tells && later >= 0 && samples[later].Status.Snapshot == c.Before.Snapshot

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -26,7 +27,7 @@ func commandAboutN3(name harness.Task, outcome linearizability.Outcome, from, to
 // withCommands returns a run with one write in each second.
 func withCommands(commands ...operator.Command) *judge {
 	j := &judge{}
-	j.Bounds = Bounds{}.Or(3, harness.Pace{})
+	j.Bounds = record.Bounds{}.Or(3, harness.Pace{})
 	j.Commands.Commands = commands
 	for n := range 100 {
 		during := fromSecond(n, n+1)

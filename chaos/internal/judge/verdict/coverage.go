@@ -351,7 +351,7 @@ func okBetween(kinds []linearizability.Kind, from, to time.Duration,
 
 // readTimes returns the times at which clients sent reads to each node, in order. If another node has answered a read, the read does not
 // count.
-func (r Record) readTimes(load []linearizability.Operation) map[string][]time.Duration {
+func (r *judge) readTimes(load []linearizability.Operation) map[string][]time.Duration {
 	reads := r.Workload.Reads
 	for i := range load {
 		if op := &load[i]; r.Workload.Reads == nil && op.Got != nil && !slices.Contains(reads, op.Kind) {
@@ -361,7 +361,7 @@ func (r Record) readTimes(load []linearizability.Operation) map[string][]time.Du
 
 	sent := make(map[string][]time.Duration)
 	for i := range load {
-		if op := &load[i]; slices.Contains(reads, op.Kind) && r.answeredBy(*op) == op.Node {
+		if op := &load[i]; slices.Contains(reads, op.Kind) && r.AnsweredBy(*op) == op.Node {
 			sent[op.Node] = append(sent[op.Node], op.Call)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -21,7 +22,7 @@ var kinds = harness.Kinds(nil)
 
 // coverageOf returns the result of the coverage check for a run of the workload `registers`.
 func coverageOf(functions []linearizability.Kind, planned []string, faults []fault.Record, ops []linearizability.Operation, elections []monitoring.Election) Check {
-	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Workload: workload.Registers, Functions: functions, Planned: planned,
+	j := &judge{Record: record.Record{Summary: record.Summary{Faults: faults}, Workload: workload.Registers, Functions: functions, Planned: planned,
 		History: linearizability.History{Operations: ops}, Observed: monitoring.Observed{Elections: elections}}}
 	return j.checkCoverage()
 }
@@ -416,14 +417,14 @@ func TestClientsThatCannotReachTheLeaderNeedNoAnswers(t *testing.T) {
 
 func TestCoverageDoesNotRecommendASettingThatIsAlreadyOn(t *testing.T) {
 	faults, _, _ := honest()
-	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Functions: kinds, NoFailover: true}}
+	j := &judge{Record: record.Record{Summary: record.Summary{Faults: faults}, Functions: kinds, NoFailover: true}}
 	if c := j.checkCoverage(); c.Verdict != Unknown || strings.Contains(c.Reason, "--no-failover") {
 		t.Errorf("want UNKNOWN without the advice --no-failover, got %+v", c)
 	}
 }
 
 func TestCoverageDoesNotCountElectionsThatItCannotSee(t *testing.T) {
-	j := &judge{Record: Record{NoMonitor: "no Inspect", Summary: Summary{Faults: []fault.Record{{Fault: fault.Fault{Kind: fault.Pause}}}}}}
+	j := &judge{Record: record.Record{NoMonitor: "no Inspect", Summary: record.Summary{Faults: []fault.Record{{Fault: fault.Fault{Kind: fault.Pause}}}}}}
 	if c := j.checkCoverage(); !strings.Contains(c.Looked, "elections are unknown") {
 		t.Errorf("the check says %q", c.Looked)
 	}

@@ -33,7 +33,7 @@ func (j *judge) deadlocked() (times []control.Interval) {
 // keptLeader reports whether one node has led the highest term, and could reach the others, in the whole second half of a time.
 func (j *judge) keptLeader(during control.Interval) bool {
 	var end time.Duration
-	for _, samples := range j.samples {
+	for _, samples := range j.Samples {
 		for _, s := range samples {
 			end = max(end, s.At)
 		}
@@ -42,14 +42,14 @@ func (j *judge) keptLeader(during control.Interval) bool {
 	during.From = middle(during)
 
 	var highest uint64
-	for node := range j.samples {
+	for node := range j.Samples {
 		for _, s := range j.answersIn(node, during) {
 			highest = max(highest, s.Status.Term)
 		}
 	}
 
 	states := j.statesWithExits()
-	for node, samples := range j.samples {
+	for node, samples := range j.Samples {
 		late := sets.Filter(samples, func(s monitoring.Sample) bool { return during.From <= s.At && s.At <= during.To })
 		doesNotLead := func(s monitoring.Sample) bool {
 			return s.Status == nil || s.Status.Role != "leader" || s.Status.Term != highest

@@ -9,11 +9,12 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
 // withDeadlock adds a chain that has ended long before the planted failures, so that only its deadlock can excuse them.
-func withDeadlock(r *Record, from, to time.Duration) {
+func withDeadlock(r *record.Record, from, to time.Duration) {
 	deadlock := chain.Deadlock{Interval: control.Interval{From: from, To: to}, Command: "remove n2"}
 	r.Faults = append(r.Faults, fault.Record{
 		Number: 2, Fault: fault.Fault{Kind: fault.Chain, Target: fault.All}, From: time.Second, To: 2 * time.Second, Members: five,

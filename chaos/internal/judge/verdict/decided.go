@@ -3,17 +3,10 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 )
-
-// Decision is the moment at which a run began to end early, because a check had failed.
-type Decision struct {
-	At    time.Duration `json:"at_ns"`
-	Check string        `json:"check"`
-}
 
 // checkEarlyEnd keeps a run from passing that has left out a part of its schedule for a failure which no check confirms.
 func (j *judge) checkEarlyEnd() {

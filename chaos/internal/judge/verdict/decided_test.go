@@ -6,12 +6,13 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 )
 
 func TestARunThatEndedEarlyWithoutAFailureIsUnknown(t *testing.T) {
-	begun := func(r *Record) { r.Faults[0].Chain.Rounds = []chain.Round{{Met: []bool{true}}} }
-	broken := func(r *Record) { r.Faults[0].Chain.Broken = true }
-	decided := func(r *Record) { r.Decided = &Decision{At: troubled.To, Check: checklist.Healed} }
+	begun := func(r *record.Record) { r.Faults[0].Chain.Rounds = []chain.Round{{Met: []bool{true}}} }
+	broken := func(r *record.Record) { r.Faults[0].Chain.Broken = true }
+	decided := func(r *record.Record) { r.Decided = &record.Decision{At: troubled.To, Check: checklist.Healed} }
 
 	for name, c := range map[string]struct {
 		run  *cluster

@@ -7,44 +7,13 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 )
 
 // A check reports all that it sees. The function excuse applies the table in excuses.go to each sighting, and records each excuse that has
 // changed a result. The console, the page and the hunt read that record.
-
-// Excuse says that a check would have failed, and why the system may not be to blame.
-type Excuse struct {
-	Cause  string           `json:"cause"` // the same text in each run
-	Check  string           `json:"check"`
-	Node   string           `json:"node,omitempty"`
-	During control.Interval `json:"during,omitzero"` // of what was excused; zero if the lab does not know it
-	Quote  string           `json:"quote"`           // what was excused
-	// Verdict is what has become of the FAIL. It is PASS if the failure does not count.
-	Verdict Verdict `json:"verdict"`
-	Warning string  `json:"warning,omitempty"` // the sentence that it has added to Summary.Warnings
-	More    int     `json:"more,omitempty"`    // the number of further ones, which have no entry of their own
-}
-
-func (e Excuse) String() string {
-	text := e.Quote
-	if e.During.From > 0 {
-		text = fmt.Sprintf("at %v, %s", humanize.Duration(e.During.From), text)
-	}
-	if e.More > 0 {
-		return fmt.Sprintf("%s (%s; %s more like this)", text, e.Cause, humanize.Thousands(e.More))
-	}
-	return fmt.Sprintf("%s (%s)", text, e.Cause)
-}
-
-// Label returns the status word that introduces the excuse.
-func (e Excuse) Label() string {
-	if e.Verdict == Pass || e.Verdict == Nothing {
-		return "expected"
-	}
-	return "inconclusive"
-}
 
 // The kinds of sightings, which are the columns of the table of excuses.
 const (
@@ -264,7 +233,7 @@ func (j *judge) timesOfCause(r *rule, s sighting) []control.Interval {
 
 // record adds a ruling to the result. Only the excuse that has decided it may warn.
 func (j *judge) record(r ruling, hasDecided bool) {
-	e := Excuse{Cause: r.rule.cause, Check: r.check, Node: r.node, Quote: r.quote, Verdict: r.verdict}
+	e := record.Excuse{Cause: r.rule.cause, Check: r.check, Node: r.node, Quote: r.quote, Verdict: r.verdict}
 	if r.Interval != always {
 		e.During = r.Interval
 	}
@@ -284,7 +253,7 @@ func (j *judge) record(r ruling, hasDecided bool) {
 const entriesMax = 16
 
 // addExcuse gives one entry to the waits of one outage, and one to the sightings that differ only in their numbers.
-func (j *judge) addExcuse(e Excuse, w warning) {
+func (j *judge) addExcuse(e record.Excuse, w warning) {
 	e.Quote = humanize.Printable(e.Quote)
 	all := j.result.Excuses
 	entries := 0
@@ -365,8 +334,8 @@ func (j *judge) excuseChecks() {
 const excusesShown = 4
 
 // excuseLines has the excuses that neither a warning nor the reason of the verdict tells.
-func (s Summary) excuseLines() (lines []string) {
-	untold := slices.DeleteFunc(slices.Clone(s.Excuses), func(e Excuse) bool {
+func (s Result) excuseLines() (lines []string) {
+	untold := slices.DeleteFunc(slices.Clone(s.Excuses), func(e record.Excuse) bool {
 		return e.Warning != "" || e.Verdict != Pass && e.Verdict == s.Verdict
 	})
 	for _, e := range untold[:min(len(untold), excusesShown)] {

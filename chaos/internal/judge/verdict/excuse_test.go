@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -23,14 +24,14 @@ func hitting(kind fault.Kind, node string) []fault.Record {
 	return []fault.Record{{Fault: fault.Fault{Kind: kind}, Nodes: []string{node}, From: time.Second, To: 2 * time.Second, HealedAt: 2 * time.Second}}
 }
 
-func forgottenVote(kind fault.Kind) (r Record) {
+func forgottenVote(kind fault.Kind) (r record.Record) {
 	r.Observed = monitoring.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
 	r.Observed.Findings = []monitoring.Finding{{Since: time.Second, At: time.Minute, Rule: monitoring.VotePersistent, Node: "n1", Text: "n1 forgot"}}
 	r.Faults = hitting(kind, "n1")
 	return r
 }
 
-func contradicted(name harness.Task, change func(*Record)) Record {
+func contradicted(name harness.Task, change func(*record.Record)) record.Record {
 	r := withCommands(commandAboutN3(name, linearizability.OK, 20, 22)).Record
 	r.Nodes = five[:3]
 	r.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n1", Leads: true, Term: 2, Node: "n3", Votes: name != harness.AddTask}}
@@ -40,15 +41,17 @@ func contradicted(name harness.Task, change func(*Record)) Record {
 }
 
 // builtRecords need the excuses that the example store cannot show, because it has no such habit or status.
-func builtRecords(t *testing.T) []Record {
-	refusedAdd := func(r *Record) { r.Faults[0].Refused = fault.RefusedCommand{Interval: troubled, Command: "add n3"} }
-	flood := func(r *Record) {
-		r.Bounds = Bounds{Leader: time.Minute, Client: time.Minute, Converge: time.Minute}
+func builtRecords(t *testing.T) []record.Record {
+	refusedAdd := func(r *record.Record) {
+		r.Faults[0].Refused = fault.RefusedCommand{Interval: troubled, Command: "add n3"}
+	}
+	flood := func(r *record.Record) {
+		r.Bounds = record.Bounds{Leader: time.Minute, Client: time.Minute, Converge: time.Minute}
 		burst := liveness.Burst{Link: liveness.Link{From: "n1", To: "n2"}, At: middle(troubled), Messages: 200_000}
 		r.Work = liveness.Work{BusyRate: liveness.BusyRate(0), Bursts: []liveness.Burst{burst}}
 	}
-	unserved := func(change func(*operation)) func(*Record) { // a second client, which always fails during the trouble
-		return func(r *Record) {
+	unserved := func(change func(*operation)) func(*record.Record) { // a second client, which always fails during the trouble
+		return func(r *record.Record) {
 			r.TryAll = []int{2}
 			for _, op := range r.History.Operations {
 				op.Client = 2
@@ -71,39 +74,39 @@ func builtRecords(t *testing.T) []Record {
 	declared := &exits.Record{Exits: []exits.Exit{{Node: "n1", Line: "panic: isolated", Reports: []string{"panic: isolated"}}}}
 	declared.Deliberate = harmless(t, "isolated")
 
-	return []Record{
-		withLog(t, Record{Harmless: harmless(t, "panic: off")}, "panic: off\n"),
-		withLog(t, Record{Ends: declared}, "panic: isolated\n"),
+	return []record.Record{
+		withLog(t, record.Record{Harmless: harmless(t, "panic: off")}, "panic: off\n"),
+		withLog(t, record.Record{Ends: declared}, "panic: isolated\n"),
 
 		forgottenVote(fault.Leave), forgottenVote(fault.OldCopy), forgottenVote(fault.Command), forgottenVote(fault.DiskHang),
 
-		contradicted(harness.LearnerTask, func(*Record) {}),
-		contradicted(harness.RemoveTask, func(r *Record) { r.Commands.Views[0].Started = 25 * time.Second }),
-		contradicted(harness.AddTask, func(r *Record) { r.Commands.Commands[0].Effect = operator.Seen }),
+		contradicted(harness.LearnerTask, func(*record.Record) {}),
+		contradicted(harness.RemoveTask, func(r *record.Record) { r.Commands.Views[0].Started = 25 * time.Second }),
+		contradicted(harness.AddTask, func(r *record.Record) { r.Commands.Commands[0].Effect = operator.Seen }),
 		transfers.Record,
 
 		healthy(t).refuseWrites().with(withoutWrites(11, 49)).Record,
-		healthy(t).refuseWrites().with(func(r *Record) { r.Decided = &Decision{At: 12 * time.Second} }).Record,
+		healthy(t).refuseWrites().with(func(r *record.Record) { r.Decided = &record.Decision{At: 12 * time.Second} }).Record,
 		healthy(t).chain().refuseWrites().Record,
-		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *Record) {
+		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *record.Record) {
 			r.Faults[0].To = 20 * time.Second
 			r.Observed.Leaderless = []control.Interval{troubled}
 			r.Recovery = 25 * time.Second
-			r.Bounds = Bounds{}.Or(3, harness.Pace{Recovery: r.Recovery})
+			r.Bounds = record.Bounds{}.Or(3, harness.Pace{Recovery: r.Recovery})
 		}).Record,
-		healthy(t).inject("crash n3").refuseWrites().with(func(r *Record) { r.NoFailover = true }).Record,
-		healthy(t).with(unserved(func(*operation) {})).with(func(r *Record) { r.Audits = []control.Interval{troubled} }).Record,
+		healthy(t).inject("crash n3").refuseWrites().with(func(r *record.Record) { r.NoFailover = true }).Record,
+		healthy(t).with(unserved(func(*operation) {})).with(func(r *record.Record) { r.Audits = []control.Interval{troubled} }).Record,
 		healthy(t).with(unserved(func(op *operation) { op.Starting = op.Call/time.Second == 20 || op.Call/time.Second == 35 })).Record,
-		healthy(t).inject("leave n3").with(refusedAdd).inject("pause n2").with(func(r *Record) { r.Faults[1].Effect = fault.Effect{} }).Record,
-		healthy(t).inject("leave n3").with(refusedAdd).with(func(r *Record) { r.Observed.Inferred = true }).Record,
-		healthy(t).inject("crash n2").with(func(r *Record) {
-			for _, s := range r.samples["n2"][10:85] {
+		healthy(t).inject("leave n3").with(refusedAdd).inject("pause n2").with(func(r *record.Record) { r.Faults[1].Effect = fault.Effect{} }).Record,
+		healthy(t).inject("leave n3").with(refusedAdd).with(func(r *record.Record) { r.Observed.Inferred = true }).Record,
+		healthy(t).inject("crash n2").with(func(r *record.Record) {
+			for _, s := range r.Samples["n2"][10:85] {
 				s.Status.Applied = 10
 			}
 		}).Record,
 		healthy(t).freeze("n2").says("n2", roster.Outside, 11, 14).Record,
 
-		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *Record) {
+		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *record.Record) {
 			r.Faults[0].To = 30 * time.Second
 			r.Observed.Leaderless = []control.Interval{troubled}
 			r.Observed.Elections = append(r.Observed.Elections, monitoring.Election{At: troubled.To, Node: "n1", Term: 2})
@@ -114,8 +117,8 @@ func builtRecords(t *testing.T) []Record {
 		healthy(t).refuse(linearizability.Get).with(withoutWrites(9, 51)).Record,
 		healthy(t).refuseWrites().spare("n3").with(flood).Record,
 		healthy(t).refuseWrites().spare("n3").Record,
-		{Converged: &Converged{Error: "404", Unreadable: "n2"}, Final: &FinalReads{Complete: []string{"n2"}}},
-		{Summary: Summary{Halt: &Halt{}}, Converged: &Converged{Error: "n2 is dead"}},
+		{Converged: &record.Converged{Error: "404", Unreadable: "n2"}, Final: &record.FinalReads{Complete: []string{"n2"}}},
+		{Summary: record.Summary{Halt: &record.Halt{}}, Converged: &record.Converged{Error: "n2 is dead"}},
 	}
 }
 
@@ -123,7 +126,7 @@ func builtRecords(t *testing.T) []Record {
 func TestEachRuleIsRecordedAndChangesARun(t *testing.T) {
 	testenv.Long(t)
 	names := excusedRuns(expectedChecks(t))
-	var records []Record
+	var records []record.Record
 	for _, name := range names {
 		records = append(records, savedRecord(t, name))
 	}
@@ -136,7 +139,7 @@ func TestEachRuleIsRecordedAndChangesARun(t *testing.T) {
 
 	for i, row := range excuses {
 		needs := func(n int) bool {
-			if !slices.ContainsFunc(results[n].Excuses, func(e Excuse) bool { return e.Cause == row.cause && e.Quote != "" }) {
+			if !slices.ContainsFunc(results[n].Excuses, func(e record.Excuse) bool { return e.Cause == row.cause && e.Quote != "" }) {
 				return false
 			}
 

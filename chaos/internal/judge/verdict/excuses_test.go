@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -19,23 +20,23 @@ type byFailure [checklist.FailureCount]Verdict
 // fault `pause n3` from 10 s to 30 s, and its load ends at 45 s.
 var failures = [checklist.FailureCount]struct {
 	name, check string
-	plant       func(*Record)
+	plant       func(*record.Record)
 }{
-	checklist.Wrong: {"wrong data", "server errors", func(r *Record) { r.History.Operations[5].Bug = true }},
-	checklist.Waits: {"availability", checklist.Availability, func(r *Record) {
+	checklist.Wrong: {"wrong data", "server errors", func(r *record.Record) { r.History.Operations[5].Bug = true }},
+	checklist.Waits: {"availability", checklist.Availability, func(r *record.Record) {
 		r.Observed.Leaderless = []control.Interval{{From: 12 * time.Second, To: 28 * time.Second}}
 		silence(*r, r.History.Operations)
 	}},
-	checklist.Terms: {"new terms", checklist.Availability, func(r *Record) {
+	checklist.Terms: {"new terms", checklist.Availability, func(r *record.Record) {
 		r.Observed.Terms = []monitoring.Term{{At: 0, Term: 1}, {At: 20 * time.Second, Term: 21}}
 	}},
-	checklist.Converges: {"converged", checklist.Converged, func(r *Record) { r.Converged.Error = "n1 has another state" }},
-	checklist.Finals:    {"final reads", checklist.FinalReads, func(r *Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
-	checklist.Remains:   {"ended, left behind", "nothing left behind", func(r *Record) { r.Closed.Left = []string{"container n1"} }},
+	checklist.Converges: {"converged", checklist.Converged, func(r *record.Record) { r.Converged.Error = "n1 has another state" }},
+	checklist.Finals:    {"final reads", checklist.FinalReads, func(r *record.Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
+	checklist.Remains:   {"ended, left behind", "nothing left behind", func(r *record.Record) { r.Closed.Left = []string{"container n1"} }},
 }
 
 // correct returns the record of a run in which only the coverage check lacks evidence.
-func correct(t *testing.T) Record {
+func correct(t *testing.T) record.Record {
 	r, ops := lively()
 	f, err := fault.ParseFault("pause n3")
 	if err != nil {
@@ -44,8 +45,8 @@ func correct(t *testing.T) Record {
 	w := fault.Record{Number: 1, Fault: f, Nodes: []string{"n3"}, Leader: "n1", Term: 1, From: 10 * time.Second, To: 30 * time.Second, Evidence: fault.Evidence{Outcome: fault.Verified}}
 	w.SetEffects(five, fault.Effect{})
 	settled := control.Interval{From: 46 * time.Second, To: 50 * time.Second}
-	return Record{Summary: Summary{Faults: []fault.Record{w}}, History: linearizability.History{Operations: ops}, TryAll: []int{1}, Bounds: Bounds{}.Or(5, harness.Pace{}),
-		Healed: &Healed{}, Converged: &Converged{Interval: settled}, Final: &FinalReads{Interval: settled}, Closed: &Closed{}, Observed: r.Observed}
+	return record.Record{Summary: record.Summary{Faults: []fault.Record{w}}, History: linearizability.History{Operations: ops}, TryAll: []int{1}, Bounds: record.Bounds{}.Or(5, harness.Pace{}),
+		Healed: &record.Healed{}, Converged: &record.Converged{Interval: settled}, Final: &record.FinalReads{Interval: settled}, Closed: &record.Closed{}, Observed: r.Observed}
 }
 
 func verdictOf(r Result, check string) Check {
@@ -59,7 +60,7 @@ func verdictOf(r Result, check string) Check {
 
 // The rows repeat the table in excuses.go, so that nobody changes what excuses a failure by accident.
 func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
-	during := func(r *Record, text string, waits bool, nodes ...string) {
+	during := func(r *record.Record, text string, waits bool, nodes ...string) {
 		f, err := fault.ParseFault(text)
 		if err != nil {
 			t.Fatal(err)
@@ -75,24 +76,24 @@ func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
 	}
 	for _, row := range []struct {
 		cause   string
-		present func(*Record)
+		present func(*record.Record)
 		want    byFailure
 	}{
-		{"nothing", func(*Record) {}, byFailure{Fail, Fail, Fail, Fail, Fail, Fail}},
-		{"three of five nodes were down", func(r *Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, byFailure{Fail, Pass, Pass, Fail, Fail, Fail}},
-		{"the lab did not forward connections", func(r *Record) {
+		{"nothing", func(*record.Record) {}, byFailure{Fail, Fail, Fail, Fail, Fail, Fail}},
+		{"three of five nodes were down", func(r *record.Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, byFailure{Fail, Pass, Pass, Fail, Fail, Fail}},
+		{"the lab did not forward connections", func(r *record.Record) {
 			r.Interruptions = []control.Interval{{From: 11 * time.Second, To: 29 * time.Second}, {From: 45 * time.Second, To: 47 * time.Second}}
 		}, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
-		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
-		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
-		{"the repair of a flipped bit took writes from a node", func(r *Record) {
+		{"one node at a time executes reads", func(r *record.Record) { r.Final.OneAtATime = true }, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
+		{"a power cut failed", func(r *record.Record) { r.Failed.Disk = "no answer" }, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"the repair of a flipped bit took writes from a node", func(r *record.Record) {
 			during(r, "bit-flip n3", true, "n3")
 			r.Faults[1].Refusals = []fault.Refusal{{Node: "n3", Undone: true}}
 		}, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
-		{"the platform was slow", func(r *Record) { r.Failed.Slow = "no answer" }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
-		{"a heal failed", func(r *Record) { r.Healed.Problems = []string{"n3 is paused"} }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
-		{"all nodes were slow", func(r *Record) { during(r, "cpu all", false, five...) }, byFailure{Fail, Unknown, Pass, Fail, Fail, Fail}},
-		{"a changed clock disturbed timers", func(r *Record) { during(r, "clock-skew n3", true, "n3") }, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
+		{"the platform was slow", func(r *record.Record) { r.Failed.Slow = "no answer" }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"a heal failed", func(r *record.Record) { r.Healed.Problems = []string{"n3 is paused"} }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
+		{"all nodes were slow", func(r *record.Record) { during(r, "cpu all", false, five...) }, byFailure{Fail, Unknown, Pass, Fail, Fail, Fail}},
+		{"a changed clock disturbed timers", func(r *record.Record) { during(r, "clock-skew n3", true, "n3") }, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
 	} {
 		for k, planted := range failures {
 			r := correct(t)

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
@@ -20,20 +21,15 @@ import (
 
 // diagnosed returns the record without its logs, as package diagnosis needs it.
 func (j *judge) diagnosed() diagnosis.Run {
-	return diagnosis.Run{Operations: j.History.Operations, Samples: j.samples, Timeline: *j.timeline()}
+	return diagnosis.Run{Operations: j.History.Operations, Samples: j.Samples, Timeline: *j.timeline()}
 }
 
 func (j *judge) logTexts() map[string]string {
 	texts := map[string]string{}
 	for _, log := range j.NodeLogs {
-		texts[log.Node] = log.text
+		texts[log.Node] = log.Text
 	}
 	return texts
-}
-
-// JudgedExits leaves out the kills with which the lab has halted the run.
-func (r Record) JudgedExits() []exits.Judged {
-	return sets.Filter(r.Ends.Judge(), func(e exits.Judged) bool { return r.Halt == nil || e.At < r.Halt.At })
 }
 
 func asDiagnosed(e exits.Judged) diagnosis.Exit {
@@ -71,7 +67,7 @@ func (j *judge) lastExit(node string) exits.Judged {
 }
 
 // lastLook returns Record.Healed without the dead nodes whose exits are in the record. One that has not crashed is a problem of the lab.
-func (j *judge) lastLook() (h Healed) {
+func (j *judge) lastLook() (h record.Healed) {
 	if j.Healed == nil {
 		return h
 	}
@@ -102,7 +98,7 @@ func (j *judge) exits() (all []diagnosis.Exit) {
 func (j *judge) unrecordedExits() (all []diagnosis.Exit) {
 	logs := j.logTexts()
 	for _, n := range j.lastLook().Nodes {
-		verdict, _ := n.Survived()
+		verdict, _ := Survived(n)
 		if verdict == Fail {
 			exit := diagnosis.ExitOf(n.Node, logs[n.Node])
 			exit.Code = n.Process.Exit
@@ -207,7 +203,7 @@ func (j *judge) recordExits() {
 			w = warning{text: e.String(), kind: warningKind(e), variant: digits.ReplaceAllString(e.Line, "")}
 		}
 		at := control.Interval{From: e.At, To: e.At}
-		j.addExcuse(Excuse{Cause: e.Excuse(), Check: HealedCheck, Node: e.Node, During: at, Quote: e.String(), Verdict: Pass}, w)
+		j.addExcuse(record.Excuse{Cause: e.Excuse(), Check: HealedCheck, Node: e.Node, During: at, Quote: e.String(), Verdict: Pass}, w)
 	}
 }
 

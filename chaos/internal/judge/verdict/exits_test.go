@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -26,15 +27,15 @@ func leaderlessWithout(t *testing.T, dead ...string) Result {
 	r.History.Operations = ops
 	r.Nodes = five[:3]
 	r.TryAll = []int{1}
-	r.Bounds = Bounds{}.Or(3, harness.Pace{})
-	r.Healed = &Healed{}
-	r.NodeLogs = []NodeLog{{Node: "n3", text: "KeyError: 'gone'\n"}}
-	r.samples = map[string][]monitoring.Sample{}
+	r.Bounds = record.Bounds{}.Or(3, harness.Pace{})
+	r.Healed = &record.Healed{}
+	r.NodeLogs = []record.NodeLog{{Node: "n3", Text: "KeyError: 'gone'\n"}}
+	r.Samples = map[string][]monitoring.Sample{}
 
 	for _, node := range dead {
-		r.Healed.Nodes = append(r.Healed.Nodes, Survivor{Node: node, Process: harness.Probe{State: harness.Exited, Exit: 1}})
-		r.NodeLogs = append(r.NodeLogs, NodeLog{Node: node, text: "started\ncannot read the journal\n"})
-		r.samples[node] = []monitoring.Sample{{At: 10 * time.Second, Status: &harness.Status{}}}
+		r.Healed.Nodes = append(r.Healed.Nodes, record.Survivor{Node: node, Process: harness.Probe{State: harness.Exited, Exit: 1}})
+		r.NodeLogs = append(r.NodeLogs, record.NodeLog{Node: node, Text: "started\ncannot read the journal\n"})
+		r.Samples[node] = []monitoring.Sample{{At: 10 * time.Second, Status: &harness.Status{}}}
 	}
 	return Judge(t.Context(), r)
 }
@@ -62,7 +63,7 @@ func TestAnExceptionStandsBesideAFailureAndFailsNoCheck(t *testing.T) {
 }
 
 func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
-	r := Record{Healed: &Healed{Nodes: []Survivor{{Node: "n1", Process: harness.Probe{State: harness.Running}}}}}
+	r := record.Record{Healed: &record.Healed{Nodes: []record.Survivor{{Node: "n1", Process: harness.Probe{State: harness.Running}}}}}
 	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}}
 
 	got := Judge(t.Context(), r)
@@ -73,7 +74,7 @@ func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
 }
 
 func TestARunThatMayHaveMissedAnExitDoesNotPass(t *testing.T) {
-	r := Record{Healed: &Healed{}, Ends: &exits.Record{Incomplete: "the stream has ended"}}
+	r := record.Record{Healed: &record.Healed{}, Ends: &exits.Record{Incomplete: "the stream has ended"}}
 	got := verdictOf(Judge(t.Context(), r), HealedCheck)
 	if got.Verdict != Unknown {
 		t.Errorf("got %+v", got)
@@ -105,7 +106,7 @@ func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
 
 		end := exits.Judged{Exit: exits.Exit{Node: "n1"}, Verdict: c.exit}
 		end.Line, end.Reports = diagnosis.LastWords(c.log)
-		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, diskError, end).NodeLogs, "")
+		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, diskError, end).logs, "")
 		if got.Verdict != c.want {
 			t.Errorf("%q, %s: got %+v", c.log, c.exit, got)
 		}
@@ -113,7 +114,7 @@ func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
 }
 
 func TestEachLastLineOfAnExcusedExitIsShownWithOneKindForEachReason(t *testing.T) {
-	r := Record{Ends: &exits.Record{Causes: []exits.Cause{{Kind: exits.NoRoom, To: time.Minute}}}}
+	r := record.Record{Ends: &exits.Record{Causes: []exits.Cause{{Kind: exits.NoRoom, To: time.Minute}}}}
 	for _, line := range []string{"write log: no space left on device", "open state: no space left on device", "wrong offset"} {
 		r.Ends.Exits = append(r.Ends.Exits, exits.Exit{Node: "n1", At: time.Second, Code: 1, Line: line})
 	}
@@ -127,7 +128,7 @@ func TestEachLastLineOfAnExcusedExitIsShownWithOneKindForEachReason(t *testing.T
 }
 
 func TestTwoCrashesOfANodeWithoutAWordDifferByTheirCodes(t *testing.T) {
-	r := Record{Healed: &Healed{}}
+	r := record.Record{Healed: &record.Healed{}}
 	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1}, {Node: "n1", At: time.Minute, Code: 139}}}
 
 	if got := Judge(t.Context(), r).Exits; len(got) != 2 {

@@ -32,12 +32,12 @@ func (j *judge) holdsElections() bool {
 	}
 
 	campaigns := func(s monitoring.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
-	for _, samples := range j.samples {
+	for _, samples := range j.Samples {
 		if slices.ContainsFunc(samples, campaigns) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(j.NodeLogs, func(log NodeLog) bool { return inferred.ShowsElections(log.text) }) || j.hasFailedOver()
+	return slices.ContainsFunc(j.NodeLogs, func(log record.NodeLog) bool { return inferred.ShowsElections(log.Text) }) || j.hasFailedOver()
 }
 
 // hasFailedOver reports whether the run has shown what `raftlab init` takes as the proof of a failover without a status.
@@ -57,7 +57,7 @@ func (j *judge) withoutFailover() (times []control.Interval) {
 	}
 
 	for _, e := range j.timeline().Effects {
-		for _, gap := range liveness.Leaderless(e, j.Observed) {
+		for _, gap := range e.Leaderless(j.Observed) {
 			if liveness.Campaigns(j.Observed, gap) == 0 {
 				times = append(times, gap)
 			}
@@ -125,7 +125,7 @@ func (j *judge) suspectedElection(w wait) time.Duration {
 		return 0
 	}
 
-	allowance := Bounds{}.Or(0, harness.Pace{Election: j.FirstElection}).Leader - j.Bounds.Leader
+	allowance := record.Bounds{}.Or(0, harness.Pace{Election: j.FirstElection}).Leader - j.Bounds.Leader
 	endsWithElection := slices.ContainsFunc(j.Observed.Elections, func(e monitoring.Election) bool {
 		return (w.To - e.At).Abs() <= 2*noticedWithin
 	})
@@ -138,7 +138,7 @@ func (j *judge) suspectedElection(w wait) time.Duration {
 // slowFailover returns a text if the first failover took longer than the default bound. The lab measures that failover to set the bound,
 // so only a declaration can tell a slow store from a stall.
 func (j *judge) slowFailover() string {
-	usual := Bounds{}.Or(0, harness.Pace{}).Leader
+	usual := record.Bounds{}.Or(0, harness.Pace{}).Leader
 	if !j.hasMeasuredBound() || j.Election <= usual {
 		return ""
 	}
@@ -149,7 +149,7 @@ func (j *judge) slowFailover() string {
 
 // hasMeasuredBound reports whether Bounds.Leader follows the first failover, because the user has declared neither.
 func (j *judge) hasMeasuredBound() bool {
-	return !j.HasFailover && j.Bounds.Leader == Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
+	return !j.HasFailover && j.Bounds.Leader == record.Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
 }
 
 func (j *judge) awaitsSlowElection(s sighting) bool { return j.suspectedElection(*s.wait) > 0 }

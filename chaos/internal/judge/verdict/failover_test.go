@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -14,7 +15,7 @@ import (
 
 // failover returns a run whose leader n1 was down from 10 s to 30 s. From 10 s to the time `until`, the cluster had no leader
 // and no operation succeeded.
-func failover(until time.Duration) (Record, []linearizability.Operation) {
+func failover(until time.Duration) (record.Record, []linearizability.Operation) {
 	r, ops := lively()
 	w := &r.Faults[0]
 	w.Fault, _ = fault.ParseFault("crash n1")
@@ -39,7 +40,7 @@ func TestClientsMayWaitUntilSlowNodesHaveRecovered(t *testing.T) {
 		for i := 10; i < 38; i++ {
 			ops[i].Outcome = linearizability.Failed
 		}
-		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{Recovery: recovery}), r, []int{1}, ops); c.Verdict != want {
+		if c := availabilityOf(record.Bounds{}.Or(3, harness.Pace{Recovery: recovery}), r, []int{1}, ops); c.Verdict != want {
 			t.Errorf("after a restart of all nodes, clients waited 27 s; the system declares a recovery time of %v, so want %s, got %+v", recovery, want, c)
 		}
 	}
@@ -63,7 +64,7 @@ func TestOnlyALossOfTheMajorityAllowsTheRecoveryTimeWithoutALeader(t *testing.T)
 		r.Observed.Leaderless = []control.Interval{{From: 10 * time.Second, To: row.until}}
 		r.Recovery = row.declared
 		silence(r, ops)
-		bounds := Bounds{}.Or(3, harness.Pace{Recovery: row.declared})
+		bounds := record.Bounds{}.Or(3, harness.Pace{Recovery: row.declared})
 		if c := availabilityOf(bounds, r, []int{1}, ops); c.Verdict != row.want {
 			t.Errorf("%s: want %s, got %+v", row.name, row.want, c)
 		}
@@ -71,7 +72,7 @@ func TestOnlyALossOfTheMajorityAllowsTheRecoveryTimeWithoutALeader(t *testing.T)
 }
 
 func TestForAStoreWithoutFailoverWaitsCountFromTheLeaderRestart(t *testing.T) {
-	bounds := Bounds{Leader: 5 * time.Second, Client: 6 * time.Second}.Or(3, harness.Pace{})
+	bounds := record.Bounds{Leader: 5 * time.Second, Client: 6 * time.Second}.Or(3, harness.Pace{})
 	r, ops := failover(31 * time.Second)
 	if c := availabilityOf(bounds, r, []int{1}, ops); c.Verdict != Pass {
 		t.Errorf("clients were served 1 s after the leader was restarted, so want PASS, got %+v", c)
@@ -92,7 +93,7 @@ func TestForAStoreWithoutFailoverWaitsCountFromTheLeaderRestart(t *testing.T) {
 }
 
 func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *testing.T) {
-	bounds := Bounds{Leader: 5 * time.Second, Client: 6 * time.Second}.Or(3, harness.Pace{})
+	bounds := record.Bounds{Leader: 5 * time.Second, Client: 6 * time.Second}.Or(3, harness.Pace{})
 	for until, want := range map[time.Duration]Verdict{31 * time.Second: Pass, 38 * time.Second: Fail} {
 		r, ops := failover(until)
 		r.NoMonitor, r.Observed = "no Inspect", monitoring.Observed{}
@@ -104,9 +105,9 @@ func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *test
 }
 
 func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
-	short := func(r *Record) { r.Faults[0].To = 14 * time.Second }
-	newTerm := func(r *Record) { r.Observed.Terms = []monitoring.Term{{At: 12 * time.Second, Term: 2}} }
-	noStatus := func(r *Record) { r.NoMonitor = "no status" }
+	short := func(r *record.Record) { r.Faults[0].To = 14 * time.Second }
+	newTerm := func(r *record.Record) { r.Observed.Terms = []monitoring.Term{{At: 12 * time.Second, Term: 2}} }
+	noStatus := func(r *record.Record) { r.NoMonitor = "no status" }
 
 	for name, c := range map[string]struct {
 		run  *cluster
@@ -138,8 +139,8 @@ func TestEachLineOfACampaignShowsThatTheStoreShouldFailOver(t *testing.T) {
 		"this is release candidate 2":           false,
 		"role: leader, streaming entries to n2": false,
 	} {
-		log := NodeLog{text: strings.Repeat("a verbose start\n", 1000) + line}
-		j := judge{Record: Record{NodeLogs: []NodeLog{log}}}
+		log := record.NodeLog{Text: strings.Repeat("a verbose start\n", 1000) + line}
+		j := judge{Record: record.Record{NodeLogs: []record.NodeLog{log}}}
 		if j.holdsElections() != want {
 			t.Errorf("%q: want %v", line, want)
 		}

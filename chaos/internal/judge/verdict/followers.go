@@ -41,8 +41,8 @@ func (p *progress) followerWaits() (waits []wait) {
 // lags asks after each sample what its node owes, and keeps the last state of each wait.
 func (p *progress) lags() (lags []pending.Wait) {
 	var samples []monitoring.Sample
-	for _, node := range slices.Sorted(maps.Keys(p.samples)) {
-		samples = append(samples, p.samples[node]...)
+	for _, node := range slices.Sorted(maps.Keys(p.Samples)) {
+		samples = append(samples, p.Samples[node]...)
 	}
 	slices.SortStableFunc(samples, func(a, b monitoring.Sample) int { return cmp.Compare(a.At, b.At) })
 
@@ -56,7 +56,7 @@ func (p *progress) lags() (lags []pending.Wait) {
 
 		// The silence of a new node counts before its first answer too, if it ever gives one.
 		_, reports := tracker.Last(s.Node)
-		if !reports && !(isNewcomer && slices.ContainsFunc(p.samples[s.Node], hasStatus)) {
+		if !reports && !(isNewcomer && slices.ContainsFunc(p.Samples[s.Node], hasStatus)) {
 			apartAt[s.Node] = s.At
 			continue
 		}
@@ -105,7 +105,7 @@ func (p *progress) stateless() (nodes []string) {
 		return s.Status.Applied > 0 || p.Observed.Applied == 0 && s.Status.Commit > 0 && s.Status.Role != "leader"
 	}
 
-	for node, samples := range p.samples {
+	for node, samples := range p.Samples {
 		isNew := slices.ContainsFunc(p.injections(), func(f fault.Record) bool { return f.Joined[node] > 0 })
 		mustApply := isNew && p.Observed.Applied > 0
 		if !mustApply && !slices.ContainsFunc(samples, hasIndex) {
@@ -142,7 +142,7 @@ func (j *judge) hung(node string, during control.Interval) bool {
 		if op.Outcome == linearizability.OK {
 			return false
 		}
-		tried = tried || liveness.Hangs(&op, cmp.Or(j.OperationTimeout, OperationMax))
+		tried = tried || liveness.Hangs(&op, cmp.Or(j.OperationTimeout, record.OperationMax))
 	}
 	return tried
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -15,9 +16,9 @@ import (
 
 // silence takes the status of a node away.
 func (c *cluster) silence(node string) *cluster {
-	for i, s := range c.samples[node] {
+	for i, s := range c.Samples[node] {
 		if isTroubled(s.At) {
-			c.samples[node][i].Status = nil
+			c.Samples[node][i].Status = nil
 		}
 	}
 	return c
@@ -34,10 +35,12 @@ func (c *cluster) failAt(node string, after time.Duration) *cluster {
 	return c
 }
 
-func (c *cluster) deadlock(node string) *cluster { return c.silence(node).failAt(node, OperationMax) }
+func (c *cluster) deadlock(node string) *cluster {
+	return c.silence(node).failAt(node, record.OperationMax)
+}
 
 func TestASilentFollowerFailsOnlyIfItsClientsHangToo(t *testing.T) {
-	slowStart := func(r *Record) { r.Bounds = Bounds{}.Or(3, harness.Pace{Recovery: 20 * time.Second}) }
+	slowStart := func(r *record.Record) { r.Bounds = record.Bounds{}.Or(3, harness.Pace{Recovery: 20 * time.Second}) }
 
 	for name, c := range map[string]struct {
 		run  *cluster
@@ -61,8 +64,8 @@ func TestASilentFollowerFailsOnlyIfItsClientsHangToo(t *testing.T) {
 
 func TestADeadlockFailsToConvergeAlthoughTheFinalReadsOutlastIt(t *testing.T) {
 	for want, run := range map[Verdict]*cluster{Fail: healthy(t).deadlock("n2"), Unknown: healthy(t).silence("n2")} {
-		run.Converged = &Converged{Interval: control.Interval{From: 12 * time.Second, To: 42 * time.Second}, Error: "silent", Unreadable: "n2"}
-		run.Final = &FinalReads{Complete: run.Nodes}
+		run.Converged = &record.Converged{Interval: control.Interval{From: 12 * time.Second, To: 42 * time.Second}, Error: "silent", Unreadable: "n2"}
+		run.Final = &record.FinalReads{Complete: run.Nodes}
 
 		r, _ := run.judged()
 		if got := verdictOf(r, checklist.Converged); got.Verdict != want {
@@ -75,7 +78,7 @@ func TestANodeWithoutAnIndexIsStuckOnlyIfAChainHasAddedIt(t *testing.T) {
 	for want, first := range map[Verdict][]string{Pass: five[:3], Fail: five[:2]} {
 		run := healthy(t).chain(chain.Span{})
 		run.Faults[0].Members = first
-		for _, s := range run.samples["n3"] {
+		for _, s := range run.Samples["n3"] {
 			s.Status.Applied = 0
 		}
 
@@ -87,8 +90,8 @@ func TestANodeWithoutAnIndexIsStuckOnlyIfAChainHasAddedIt(t *testing.T) {
 }
 
 func TestAFloodFailsWithinTheBoundOnlyWithoutProgress(t *testing.T) {
-	flood := func(r *Record) {
-		r.Bounds = Bounds{Leader: time.Minute, Client: time.Minute, Converge: time.Minute}
+	flood := func(r *record.Record) {
+		r.Bounds = record.Bounds{Leader: time.Minute, Client: time.Minute, Converge: time.Minute}
 		burst := liveness.Burst{Link: liveness.Link{From: "n1", To: "n2"}, At: middle(troubled), Messages: 200_000}
 		r.Work = liveness.Work{BusyRate: liveness.BusyRate(0), Bursts: []liveness.Burst{burst}}
 	}

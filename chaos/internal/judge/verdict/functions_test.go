@@ -8,13 +8,14 @@ import (
 
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
 // withCAS adds a cas after each put. It fails if `fails` says so.
-func withCAS(fails func(operation) bool) func(*Record) {
-	return func(r *Record) {
+func withCAS(fails func(operation) bool) func(*record.Record) {
+	return func(r *record.Record) {
 		for _, op := range r.History.Operations {
 			if op.Kind != linearizability.Put {
 				continue
@@ -40,7 +41,7 @@ func TestAFunctionThatHasWorkedFailsIfItDiesWithoutAFault(t *testing.T) {
 	all := five[:3]
 	mostlyAborted := func(op operation) bool { return op.Call > 80*time.Second || op.Call/time.Second%10 != 0 }
 	servedAsLeader := func(op operation) bool { return op.Node == "n3" || op.Node == "n2" && op.Call > 10*time.Second }
-	repeatedUntil82s := func(r *Record) { // only the time after the last fault is long enough for a bound
+	repeatedUntil82s := func(r *record.Record) { // only the time after the last fault is long enough for a bound
 		for i := range 9 {
 			f := r.Faults[0]
 			f.Number = i + 2
@@ -50,8 +51,8 @@ func TestAFunctionThatHasWorkedFailsIfItDiesWithoutAFault(t *testing.T) {
 		}
 		r.Faults = r.Faults[1:]
 	}
-	ledAtFirst := func(r *Record) {
-		for _, s := range r.samples["n2"][:12] {
+	ledAtFirst := func(r *record.Record) {
+		for _, s := range r.Samples["n2"][:12] {
 			s.Status.Role = "leader"
 		}
 	}

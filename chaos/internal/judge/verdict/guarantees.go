@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
@@ -27,7 +28,7 @@ type breach struct {
 
 // addGuarantees adds the check if the store has guarantees, and its clients have waited as long as these assume.
 func (j *judge) addGuarantees() {
-	isHasty := cmp.Or(j.OperationTimeout, OperationMax) < OperationMax
+	isHasty := cmp.Or(j.OperationTimeout, record.OperationMax) < record.OperationMax
 	if j.Guarantees == nil || isHasty {
 		return
 	}

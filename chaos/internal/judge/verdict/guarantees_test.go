@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
@@ -21,8 +22,8 @@ func (c *cluster) guaranteed(backend string) Check {
 }
 
 // saying gives each failed operation an error.
-func saying(text string) func(*Record) {
-	return func(r *Record) {
+func saying(text string) func(*record.Record) {
+	return func(r *record.Record) {
 		for i, op := range r.History.Operations {
 			if op.Outcome != linearizability.OK {
 				r.History.Operations[i].Error = text
@@ -32,10 +33,10 @@ func saying(text string) func(*Record) {
 }
 
 func TestEachConnectedNodeMustServe(t *testing.T) {
-	once := func(second time.Duration, node string) func(*Record) {
+	once := func(second time.Duration, node string) func(*record.Record) {
 		return failing(control.Interval{From: second * time.Second, To: (second + 1) * time.Second}, node)
 	}
-	staleReads := func(r *Record) {
+	staleReads := func(r *record.Record) {
 		for i, op := range r.History.Operations {
 			if op.Kind == linearizability.Get {
 				r.History.Operations[i].Kind = calls.QueryStale

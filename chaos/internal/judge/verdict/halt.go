@@ -2,19 +2,9 @@ package verdict
 
 import (
 	"slices"
-	"time"
 
 	"raftlab/chaos/internal/judge/checklist"
 )
-
-// Halt is the early end of a run in virtual time, after an interrupt or a busy loop: the lab has killed all nodes and clients at once.
-type Halt struct {
-	At   time.Duration `json:"at_ns"`
-	Loop string        `json:"loop,omitempty"` // names the process that was computing without a wait, if any
-	// Computed is the CPU time of that loop. It is zero for an image.
-	Computed time.Duration `json:"computed_ns,omitempty"`
-	Endless  bool          `json:"endless,omitempty"` // the loop has ended the run
-}
 
 // dropAfterHalt removes the checks that say nothing about the system, because the lab has killed its nodes.
 func (j *judge) dropAfterHalt() {

@@ -16,11 +16,11 @@ func (j *judge) identify() {
 	run := j.diagnosed()
 	run.Logs = map[string][]records.LogLine{}
 	var reports []string
-	for _, log := range j.NodeLogs {
+	for _, log := range j.logs {
 		for _, r := range log.found {
 			reports = append(reports, r.Text)
 		}
-		run.Logs[log.Node] = records.Lines(log.text, log.times, j.History.Header.Started)
+		run.Logs[log.Node] = records.Lines(log.Text, log.Times, j.History.Header.Started)
 	}
 
 	j.result.LoggedErrors = diagnosis.ErrorsOf(run.Logs, j.result.Exits, reports)

@@ -3,18 +3,19 @@ package verdict
 import (
 	"slices"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/monitoring"
 )
 
 // withoutInferred returns a record that knows no leader if the lab has only inferred it. A wrong guess must neither break a rule nor take
 // an excuse away.
-func (r Record) withoutInferred() Record {
+func withoutInferred(r record.Record) record.Record {
 	if !r.Observed.Inferred {
 		return r
 	}
 
 	r.Observed = monitoring.Observed{}
-	r.samples = nil
+	r.Samples = nil
 	r.Faults = slices.Clone(r.Faults)
 	for i := range r.Faults {
 		r.Faults[i].Leader = ""

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -15,8 +16,8 @@ func TestAnInferredLeaderTakesNoExcuseAway(t *testing.T) {
 		Members: []string{"n1", "n2", "n3"}, Nodes: []string{"n2"}, Leader: "n1", Term: 1}
 
 	for _, inferred := range []bool{false, true} {
-		r := Record{Summary: Summary{Faults: []fault.Record{atFollower}}, Observed: monitoring.Observed{Inferred: inferred}}
-		j := judge{Record: r.withoutInferred()}
+		r := record.Record{Summary: record.Summary{Faults: []fault.Record{atFollower}}, Observed: monitoring.Observed{Inferred: inferred}}
+		j := judge{Record: withoutInferred(r)}
 		if excused := len(j.starved()) > 0; excused != inferred {
 			t.Errorf("inferred: %t, but excused: %t", inferred, excused)
 		}
@@ -27,7 +28,7 @@ func TestACommandThatAnInferredLeaderRefusesIsNoStall(t *testing.T) {
 	for inferred, want := range map[bool]Verdict{false: Fail, true: Pass} {
 		r, ops := lively()
 		r.Faults[0].Refused = fault.RefusedCommand{Interval: control.Interval{From: 10 * time.Second, To: 44 * time.Second}, Command: "add n1"}
-		r.Bounds = Bounds{}.Or(3, harness.Pace{})
+		r.Bounds = record.Bounds{}.Or(3, harness.Pace{})
 		r.TryAll = []int{1}
 		r.History.Operations = ops
 

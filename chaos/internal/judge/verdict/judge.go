@@ -37,9 +37,10 @@ const ServerErrorsCheck = checklist.ServerErrors
 
 // judge is the state of one call of Judge.
 type judge struct {
-	Record
+	record.Record
 	healed  Verdict // of the check "everything healed"; empty if the run ended before this check
 	ends    []exits.Judged
+	logs    []nodeLog
 	outages liveness.Outages
 	result  Result
 
@@ -52,22 +53,26 @@ type judge struct {
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
-func Judge(ctx context.Context, r Record) Result {
+func Judge(ctx context.Context, r record.Record) Result {
 	r.Excuses = nil
 	r.Warnings = nil
 	r.Undeclared = nil
 	r.WarningKinds = nil
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
-	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
+	j := &judge{Record: withoutInferred(r), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	j.ends = r.JudgedExits()
 	s := &j.result
 	s.BesideCluster = r.Beside
 	j.excuseFindings()
 	if r.Application == nil {
 		j.excuseReports()
+	} else {
+		quiet := judge{Record: r, ends: j.ends} // an application records no excuses of its logs
+		quiet.excuseReports()
+		j.logs = quiet.logs
 	}
 	s.Exits = j.exits()
-	s.Bugs = bugsOf(j.NodeLogs, s.Exits...)
+	s.Bugs = bugsOf(j.logs, s.Exits...)
 	s.Gaps = timesWithoutLeader(s.Timeline(), r.Observed) // with the leaders that are only inferred
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)
@@ -99,7 +104,7 @@ func Judge(ctx context.Context, r Record) Result {
 		markUncovered(s.Checks)
 		s.Verdict = j.worst()
 		if j.hasHungStatus() {
-			s.Obstacle = LostNode
+			s.Obstacle = record.LostNode
 		}
 	}
 
@@ -145,7 +150,7 @@ func (j *judge) violation(name string, check func() Check) {
 func (j *judge) checkAll(ctx context.Context) {
 	ops := slices.Clone(j.History.Operations)
 	for i := range ops { // the checkers name the nodes, not their addresses
-		ops[i].ServedBy = j.answeredBy(ops[i])
+		ops[i].ServedBy = j.AnsweredBy(ops[i])
 		if ops[i].ServedBy == ops[i].Node {
 			ops[i].ServedBy = ""
 		}
@@ -172,8 +177,8 @@ func (j *judge) checkAll(ctx context.Context) {
 
 	j.settled()
 	j.add(checklist.Records, func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
-	j.result.ServerErrors = serverErrorsOf(ops, j.answeredBy)
-	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.answeredBy) })
+	j.result.ServerErrors = serverErrorsOf(ops, j.AnsweredBy)
+	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.AnsweredBy) })
 	j.violation(PanicsCheck, j.checkLogs)
 
 	j.checkAssertionsAndFaults()
@@ -235,7 +240,7 @@ func (j *judge) checkBroken(ctx context.Context) Verdict {
 		return Environment
 	}
 
-	checks := []Check{guarded(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, "") })}
+	checks := []Check{guarded(PanicsCheck, func() Check { return checkPanics(j.logs, "") })}
 	for _, checker := range j.Workload.Checkers {
 		checks = append(checks, guarded(checker.Name, func() Check {
 			f := checker.Check(judging.WithHeader(ctx, j.History.Header), j.History.Operations)
@@ -354,15 +359,4 @@ func (j *judge) worst() Verdict {
 		v = Worst(v, Unknown)
 	}
 	return v
-}
-
-// answeredBy returns the name of the node that answered an operation. The client may have asked another node, which forwarded the
-// operation, or the client may have chosen another node itself.
-func (r Record) answeredBy(op linearizability.Operation) string {
-	for name, address := range r.Addresses {
-		if op.ServedBy != "" && (op.ServedBy == address || op.ServedBy == name) {
-			return name
-		}
-	}
-	return op.Node // ServedBy is empty, or an id that the lab does not know
 }

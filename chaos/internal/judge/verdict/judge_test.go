@@ -5,14 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
 func TestARunThatBrokeNamesTheViolationsBeforeItsEnd(t *testing.T) {
-	var r Record
+	var r record.Record
 	r.Failed.Run = "a process has stopped the clock"
-	r.NodeLogs = []NodeLog{{Node: "n1", Bug: "panic: index out of range"}}
+	r.NodeLogs = []record.NodeLog{{Node: "n1", Text: "panic: index out of range\n"}}
 	r.Workload.Checkers = []workload.Checker{{Name: "own", Check: func(context.Context, []linearizability.Operation) linearizability.Finding {
 		return linearizability.Finding{Verdict: Fail, Reason: "a stale read"}
 	}}}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 )
@@ -14,10 +15,10 @@ func TestARunIsJudgedAgainByTheLevelThatTheSystemPromises(t *testing.T) {
 		t.Fatal(err)
 	}
 	for level, want := range map[string]string{"snapshot-isolation": "snapshot-isolation", "": "strictly serializable"} {
-		if err := (Record{WorkloadName: workload.Transactions.Name, Level: level}).Write(dir); err != nil {
+		if err := (record.Record{WorkloadName: workload.Transactions.Name, Level: level}).Write(dir); err != nil {
 			t.Fatal(err)
 		}
-		r, err := ReadRecord(dir.Dir())
+		r, err := record.Read(dir.Dir())
 		if err != nil || r.Workload.Checkers[0].Name != want {
 			t.Errorf("level %q: the run is judged again by %+v (error %v), want the check %s", level, r.Workload.Checkers, err, want)
 		}

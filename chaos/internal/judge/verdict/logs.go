@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record"
@@ -23,15 +22,11 @@ import (
 // This file finds the reports of bugs in the logs, and has the causes that may excuse one. Words only say what a report is about: each
 // excuse also needs a fault, an exit or a declaration.
 
-// NodeLog describes the log that a node has written.
-type NodeLog struct {
-	Node  string
-	Bytes int
-	Bug   string // the first line that reports a bug, such as a panic, and has no excuse; empty if there is none
-	Error string // why the log, or a part of it, cannot be read
+// nodeLog is a log with its reports of bugs.
+type nodeLog struct {
+	record.NodeLog
+	Bug string // the first line that reports a bug, such as a panic, and has no excuse; empty if there is none
 
-	text    string
-	times   string        // see records.LogTimes
 	found   []logReport   // all reports
 	reports []Bug         // those without an excuse
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
@@ -50,27 +45,13 @@ type logReport struct {
 // isAfter is true if the backend knows no times of the log.
 func (r *logReport) isAfter(at time.Duration) bool { return !r.isTimed || r.at >= at }
 
-func (j *judge) readNodeLogs(run *record.Run) (logs []NodeLog) {
-	for _, node := range j.Logged {
-		file := run.Log(node)
-		log := NodeLog{Node: node, Bytes: len(file.Text), Error: humanize.Error(file.Err), text: file.Text, times: file.Times}
-		if file.Size > len(file.Text) && file.Err == nil {
-			log.Error = fmt.Sprintf("%s logged more than %d MiB, which is all that the lab scans; lower its log level or shorten the run",
-				node, run.LogMax>>20)
-		}
-		log.found = j.reportsIn(log)
-		logs = append(logs, log)
-	}
-	return logs
-}
-
-func (j *judge) reportsIn(log NodeLog) (reports []logReport) {
-	found := panics.Find(log.text)
+func (j *judge) reportsIn(log record.NodeLog) (reports []logReport) {
+	found := panics.Find(log.Text)
 	if len(found) == 0 {
 		return nil
 	}
 
-	timeAt := records.TimesOf(log.times)
+	timeAt := records.TimesOf(log.Times)
 	for _, r := range found {
 		at, isTimed := timeAt(r.Offset)
 		reports = append(reports, logReport{Report: r, at: at, isTimed: isTimed})
@@ -83,7 +64,7 @@ func (j *judge) reportsIn(log NodeLog) (reports []logReport) {
 			continue
 		}
 		searched = append(searched, stop)
-		for _, match := range stopsIn(log.text, stop) {
+		for _, match := range stopsIn(log.Text, stop) {
 			for _, r := range between(reports, match[0], match[1]) {
 				r.stops = append(r.stops, stop)
 			}
@@ -120,9 +101,11 @@ func (j *judge) markLastWords(reports []logReport, node string) {
 
 // excuseReports sets the fields of each log that describe its reports without an excuse.
 func (j *judge) excuseReports() {
-	j.NodeLogs = slices.Clone(j.NodeLogs)
-	for i := range j.NodeLogs {
-		log := &j.NodeLogs[i]
+	j.logs = make([]nodeLog, len(j.NodeLogs))
+	for i := range j.logs {
+		log := &j.logs[i]
+		log.NodeLog = j.NodeLogs[i]
+		log.found = j.reportsIn(log.NodeLog)
 		if len(log.found) == 0 {
 			continue
 		}
@@ -157,13 +140,13 @@ func (r logReport) sighting(node string) sighting {
 
 // checkLogs is the check "no panic in any log".
 func (j *judge) checkLogs() Check {
-	c := checkPanics(j.NodeLogs, j.Failed.NodeLogs)
-	first := slices.IndexFunc(j.NodeLogs, func(log NodeLog) bool { return log.Bug != "" })
+	c := checkPanics(j.logs, j.Failed.NodeLogs)
+	first := slices.IndexFunc(j.logs, func(log nodeLog) bool { return log.Bug != "" })
 	if first < 0 || len(j.crashes()) > 0 { // the line for a crash accepts its last words too
 		return c
 	}
 
-	if pattern := exits.PatternOf(j.NodeLogs[first].Bug); pattern != "" {
+	if pattern := exits.PatternOf(j.logs[first].Bug); pattern != "" {
 		c.Reason += toAccept("this is not a bug", exits.Line("harmless", j.Harmless, pattern))
 	}
 	return c
@@ -204,7 +187,7 @@ func (j *judge) belongsToExit(s sighting) bool {
 		isOwn := e.Node == s.node && (e.IsAllowed() || e.Verdict == exits.Crashed) && (!r.isTimed || r.at <= e.At)
 		return isOwn && (r.OfMain || e.Line != "" && strings.Contains(mask.Plain(r.Text), strings.TrimSuffix(e.Line, "…")))
 	}
-	isDead := func(n Survivor) bool { return n.Node == s.node && n.Process.State == harness.Exited }
+	isDead := func(n record.Survivor) bool { return n.Node == s.node && n.Process.State == harness.Exited }
 	return slices.ContainsFunc(j.ends, hasEndedIt) || j.Ends == nil && j.Healed != nil && slices.ContainsFunc(j.Healed.Nodes, isDead)
 }
 

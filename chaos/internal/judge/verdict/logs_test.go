@@ -17,7 +17,7 @@ import (
 )
 
 // withFiles lets a record read the files of its node n1.
-func withFiles(t *testing.T, r Record, files fstest.MapFS) Record {
+func withFiles(t *testing.T, r record.Record, files fstest.MapFS) record.Record {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "nodes", "n1"), files); err != nil {
@@ -28,7 +28,7 @@ func withFiles(t *testing.T, r Record, files fstest.MapFS) Record {
 	return r
 }
 
-func withLog(t *testing.T, r Record, log string) Record {
+func withLog(t *testing.T, r record.Record, log string) record.Record {
 	t.Helper()
 	return withFiles(t, r, fstest.MapFS{"log": {Data: []byte(log)}})
 }
@@ -44,8 +44,8 @@ func harmless(t *testing.T, text string) *regexp.Regexp {
 
 // judgeOfLogs returns a judge that has read some logs, and excused their reports.
 func judgeOfLogs(dir string, nodes []string, faults []fault.Record, ends ...exits.Judged) *judge {
-	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Logged: nodes}, ends: ends}
-	j.NodeLogs = j.readNodeLogs(record.Open(dir))
+	j := &judge{Record: record.Record{Summary: record.Summary{Faults: faults}, Logged: nodes}, ends: ends}
+	j.ReadFiles(record.Open(dir))
 	j.excuseReports()
 	return j
 }
@@ -57,7 +57,7 @@ func bugIn(t *testing.T, log, node string, faults []fault.Record) string {
 	if err := os.CopyFS(dir, fstest.MapFS{"nodes/" + node + "/log": {Data: []byte(log)}}); err != nil {
 		t.Fatal(err)
 	}
-	return judgeOfLogs(dir, []string{node}, faults).NodeLogs[0].Bug
+	return judgeOfLogs(dir, []string{node}, faults).logs[0].Bug
 }
 
 const lostPeer = `Exception in thread "peer" java.net.SocketException: Connection reset` + "\n"
@@ -74,7 +74,7 @@ func TestAnErrorOfTheNetworkNeedsAnEarlierFaultAndThenWarns(t *testing.T) {
 		"after the fault":    {hitting(fault.Partition, "n2"), time.Minute, Pass},
 	} {
 		files := fstest.MapFS{"log": {Data: []byte(lostPeer)}, "log-times": {Data: fmt.Appendf(nil, "0 %d\n", c.at)}}
-		r := Judge(t.Context(), withFiles(t, Record{Summary: Summary{Faults: c.faults}}, files))
+		r := Judge(t.Context(), withFiles(t, record.Record{Summary: record.Summary{Faults: c.faults}}, files))
 
 		quotes := strings.Contains(strings.Join(r.Warnings, "\n"), "Connection reset")
 		if got := verdictOf(r, PanicsCheck); got.Verdict != c.want || quotes != (c.want == Pass) {
@@ -86,7 +86,7 @@ func TestAnErrorOfTheNetworkNeedsAnEarlierFaultAndThenWarns(t *testing.T) {
 func TestAnExceptionInTheMainThreadIsLeftToItsExit(t *testing.T) {
 	const log = `Exception in thread "main" java.lang.IllegalStateException: no database` + "\n"
 	for want, ends := range map[Verdict][]exits.Exit{Pass: {{Node: "n1", Code: 1}}, Fail: nil} {
-		r := Judge(t.Context(), withLog(t, Record{Ends: &exits.Record{Exits: ends}}, log))
+		r := Judge(t.Context(), withLog(t, record.Record{Ends: &exits.Record{Exits: ends}}, log))
 		if got := verdictOf(r, PanicsCheck); got.Verdict != want || r.Verdict != Fail {
 			t.Errorf("with the exits %v: got %s with %+v", ends, r.Verdict, got)
 		}
@@ -101,7 +101,7 @@ func TestADeclarationExcusesOnlyItsLineAndTheStackBelow(t *testing.T) {
 		"http: panic serving n2: client has gone" + stack + "panic: nil map\n":          Fail,
 		"http: panic serving n2: client has gone" + stack + "recovered nil map" + stack: Fail,
 	} {
-		r := Judge(t.Context(), withLog(t, Record{Harmless: harmless(t, "client has gone")}, log))
+		r := Judge(t.Context(), withLog(t, record.Record{Harmless: harmless(t, "client has gone")}, log))
 		if got := verdictOf(r, PanicsCheck); got.Verdict != want || len(r.Excuses) == 0 || len(r.Warnings) > 0 {
 			t.Errorf("%q: got %+v, with %+v and the warnings %q", log, got, r.Excuses, r.Warnings)
 		}
@@ -115,7 +115,7 @@ func TestAReportThatRepeatsIsCountedInOneExcuse(t *testing.T) {
 		log = fmt.Appendf(log, "panic: off for shard %d\n", n)
 	}
 
-	r := withFiles(t, Record{Harmless: harmless(t, "panic: off")}, fstest.MapFS{"log": {Data: log}, "log-times": {Data: times}})
+	r := withFiles(t, record.Record{Harmless: harmless(t, "panic: off")}, fstest.MapFS{"log": {Data: log}, "log-times": {Data: times}})
 	if got := Judge(t.Context(), r).Excuses; len(got) != 1 || got[0].More != 999 {
 		t.Errorf("got %+v", got)
 	}
@@ -130,11 +130,11 @@ func TestALogBeyondTheLimitCannotPassButCanFail(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		j := &judge{Record: Record{Logged: []string{"n1"}}}
-		j.NodeLogs = j.readNodeLogs(run)
+		j := &judge{Record: record.Record{Logged: []string{"n1"}}}
+		j.ReadFiles(run)
 		j.excuseReports()
 
-		got := checkPanics(j.NodeLogs, "")
+		got := checkPanics(j.logs, "")
 		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "n1 logged more than") {
 			t.Errorf("%q: got %+v", start, got)
 		}

@@ -76,7 +76,7 @@ func (j *judge) lacks(node string, c commit) bool {
 		return false
 	}
 
-	samples := j.samples[node]
+	samples := j.Samples[node]
 	byTime := func(s monitoring.Sample, at time.Duration) int { return cmp.Compare(s.At, at) }
 	first, _ := slices.BinarySearchFunc(samples, c.From, byTime)
 	later, _ := slices.BinarySearchFunc(samples, c.To, byTime)
@@ -157,10 +157,10 @@ func (j *judge) lacksVoteAt(node string, c commit) bool {
 
 // withoutMajority returns a finding for the first commit that too few nodes can hold, and the number of commits that it could judge.
 func (j *judge) withoutMajority() (first *monitoring.Finding, judged int) {
-	nodes := sets.Union(j.Faults[0].Members, slices.Sorted(maps.Keys(j.samples)))
+	nodes := sets.Union(j.Faults[0].Members, slices.Sorted(maps.Keys(j.Samples)))
 	var commits []commit
 	for _, node := range nodes {
-		commits = append(commits, commitsOf(j.samples[node])...)
+		commits = append(commits, commitsOf(j.Samples[node])...)
 	}
 	slices.SortStableFunc(commits, func(a, b commit) int { return cmp.Compare(a.To, b.To) })
 
@@ -173,7 +173,7 @@ func (j *judge) withoutMajority() (first *monitoring.Finding, judged int) {
 		}
 		judged++
 
-		exists := func(node string) bool { return len(j.samples[node]) == 0 || j.samples[node][0].At <= c.To+time.Second }
+		exists := func(node string) bool { return len(j.Samples[node]) == 0 || j.Samples[node][0].At <= c.To+time.Second }
 		mayVote := sets.Filter(nodes, func(node string) bool { return exists(node) && !j.lacksVoteAt(node, c) })
 		lacking := sets.Filter(mayVote, func(node string) bool { return node != c.leader && j.lacks(node, c) })
 		holders := max(len(mayVote), voters) - len(lacking) // a voter that the lab does not know may have it

@@ -20,7 +20,7 @@ func withLogs(ends ...uint64) *judge {
 	j := &judge{}
 	j.Ends = &exits.Record{}
 	j.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition}, Members: []string{"n1", "n2", "n3", "n4", "n5"}}}
-	j.samples = map[string][]monitoring.Sample{}
+	j.Samples = map[string][]monitoring.Sample{}
 
 	for n, end := range ends {
 		node := fmt.Sprintf("n%d", n+1)
@@ -33,7 +33,7 @@ func withLogs(ends ...uint64) *judge {
 				status.Role = "leader"
 				status.Commit = status.LastIndex
 			}
-			j.samples[node] = append(j.samples[node], monitoring.Sample{At: time.Duration(poll) * 100 * time.Millisecond, Node: node, Status: &status})
+			j.Samples[node] = append(j.Samples[node], monitoring.Sample{At: time.Duration(poll) * 100 * time.Millisecond, Node: node, Status: &status})
 		}
 	}
 	return j
@@ -44,14 +44,14 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 	reportsVoters := func(addresses ...string) func(*judge) {
 		return func(j *judge) {
 			j.Addresses = map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "d", "n5": "e"}
-			for _, s := range j.samples["n1"] {
+			for _, s := range j.Samples["n1"] {
 				s.Status.Voters = addresses
 			}
 		}
 	}
 	hasNoLog := func(change func(*judge)) func(*judge) { // so the statuses of n5 do not show that it lacks the index
 		return func(j *judge) {
-			delete(j.samples, "n5")
+			delete(j.Samples, "n5")
 			change(j)
 		}
 	}
@@ -66,7 +66,7 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 	}
 	catchesUpAt := func(poll int) func(*judge) {
 		return func(j *judge) {
-			for _, s := range j.samples["n3"][poll:] {
+			for _, s := range j.Samples["n3"][poll:] {
 				s.Status.LastIndex = 20
 			}
 		}
@@ -80,9 +80,9 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 		"three of five have it":            {catchesUpAt(10), false},
 		"a third shows it at a later poll": {catchesUpAt(12), false},
 		"a third gets it too late":         {catchesUpAt(13), true},
-		"a third has it in a snapshot":     {func(j *judge) { j.samples["n3"][12].Status.Snapshot = 20 }, false},
-		"a third does not answer":          {func(j *judge) { j.samples["n3"][11].Status = nil }, false},
-		"a third has no statuses":          {func(j *judge) { delete(j.samples, "n3") }, false},
+		"a third has it in a snapshot":     {func(j *judge) { j.Samples["n3"][12].Status.Snapshot = 20 }, false},
+		"a third does not answer":          {func(j *judge) { j.Samples["n3"][11].Status = nil }, false},
+		"a third has no statuses":          {func(j *judge) { delete(j.Samples, "n3") }, false},
 		"a third has restarted meanwhile":  {func(j *judge) { j.Ends.Exits = []exits.Exit{{Node: "n3", At: commitAt}} }, false},
 		"a third has lost its files": {func(j *judge) {
 			j.Faults = append(j.Faults, fault.Record{Fault: fault.Fault{Kind: fault.Wipe}, Nodes: []string{"n3"}})

@@ -117,7 +117,7 @@ type unreadyTime struct {
 type unreadyTimes []unreadyTime
 
 func (j *judge) unready() (times unreadyTimes) {
-	for node, samples := range j.samples {
+	for node, samples := range j.Samples {
 		wasUnready := false
 		for _, s := range samples {
 			isUnready := s.Status != nil && s.Status.Unready
@@ -148,7 +148,7 @@ func (times unreadyTimes) during(i control.Interval) (nodes []string) {
 func (j *judge) outsideOfCluster(seen sighting) []control.Interval {
 	times := slices.Clone(j.measured.unknownVoters)
 	var previous time.Duration
-	for _, s := range j.samples[seen.node] {
+	for _, s := range j.Samples[seen.node] {
 		if s.At > seen.From && previous < seen.To && j.Members.MayBeOutside(seen.node, s.At) {
 			times = append(times, control.Interval{From: previous, To: s.At})
 		}
@@ -194,7 +194,7 @@ func (j *judge) leftOutByStore() []string {
 // has answered. Some adapters get a status only from the leader.
 func (j *judge) fellSilentBeforeFaults(node string) bool {
 	before := control.Interval{To: j.ScheduleFrom}
-	asked := sets.Filter(j.samples[node], func(s monitoring.Sample) bool { return s.At <= before.To })
+	asked := sets.Filter(j.Samples[node], func(s monitoring.Sample) bool { return s.At <= before.To })
 	hasFollowed := func(other string) bool {
 		return slices.ContainsFunc(j.answersIn(other, before), func(s monitoring.Sample) bool { return s.Status.Role != "leader" })
 	}
@@ -203,7 +203,7 @@ func (j *judge) fellSilentBeforeFaults(node string) bool {
 
 // slowStart returns a text if the first start would have failed the run as a restart. No fault of the lab has taken that time.
 func (j *judge) slowStart() []string {
-	if j.FirstStart <= (Bounds{}).Or(0, harness.Pace{Recovery: j.Recovery}).Converge {
+	if j.FirstStart <= (record.Bounds{}).Or(0, harness.Pace{Recovery: j.Recovery}).Converge {
 		return nil
 	}
 
@@ -222,7 +222,7 @@ func (j *judge) unseenNewcomer() []string {
 	showsIndex := func(s monitoring.Sample) bool {
 		return s.Status != nil && s.Status.Role != "leader" && max(s.Status.Applied, s.Status.Commit) > 0
 	}
-	for _, samples := range j.samples {
+	for _, samples := range j.Samples {
 		if slices.ContainsFunc(samples, showsIndex) {
 			return nil
 		}

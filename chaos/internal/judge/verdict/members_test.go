@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -27,7 +28,7 @@ func (c *cluster) notReady(nodes ...string) *cluster {
 	return c
 }
 
-func withAutopilot(r *Record) { r.Autopilot = true }
+func withAutopilot(r *record.Record) { r.Autopilot = true }
 
 func stalledWithoutN3(t *testing.T) *cluster { return healthy(t).inject("pause n3").refuseWrites() }
 

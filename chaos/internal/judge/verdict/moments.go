@@ -143,7 +143,7 @@ func (j *judge) completeMoments() {
 	for _, f := range j.Observed.Findings {
 		r.Moments = append(r.Moments, Moment{Check: string(f.Rule), At: f.At, Explanation: linearizability.Explanation{Sentence: f.Text}})
 	}
-	for _, log := range j.NodeLogs {
+	for _, log := range j.logs {
 		if log.bugAt > 0 {
 			m := loggedBy(log.Node, log.Bug)
 			m.At = log.bugAt
@@ -153,7 +153,7 @@ func (j *judge) completeMoments() {
 
 	ops := j.History.Operations
 	if i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Bug }); i >= 0 {
-		shown := linearizability.Explanation{Sentence: checkServerErrors(ops[i:i+1], j.answeredBy).Reason, Operations: []int64{ops[i].ID}}
+		shown := linearizability.Explanation{Sentence: checkServerErrors(ops[i:i+1], j.AnsweredBy).Reason, Operations: []int64{ops[i].ID}}
 		j.noteShown(Moment{Check: ServerErrorsCheck, Key: ops[i].Key, Explanation: shown})
 	}
 

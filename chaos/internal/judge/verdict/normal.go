@@ -78,7 +78,7 @@ func (p *progress) stoppedCompaction(healed control.Interval) string {
 }
 
 func (j *judge) answersIn(node string, during control.Interval) []monitoring.Sample {
-	return sets.Filter(j.samples[node], func(s monitoring.Sample) bool { return s.Status != nil && during.From <= s.At && s.At <= during.To })
+	return sets.Filter(j.Samples[node], func(s monitoring.Sample) bool { return s.Status != nil && during.From <= s.At && s.At <= during.To })
 }
 
 // snapshotsUpTo counts the new snapshots in the answers of a node.

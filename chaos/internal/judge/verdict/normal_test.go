@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
@@ -18,10 +19,10 @@ import (
 func backToNormal() *judge {
 	j := &judge{}
 	j.Nodes = []string{"n1", "n2", "n3"}
-	j.Bounds = Bounds{}.Or(3, harness.Pace{})
+	j.Bounds = record.Bounds{}.Or(3, harness.Pace{})
 	j.Faults = []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Pause}, Members: j.Nodes, From: 5 * time.Second, To: 10 * time.Second}}
 	j.Usage = []map[string]containers.Usage{{}, {}}
-	j.samples = map[string][]monitoring.Sample{}
+	j.Samples = map[string][]monitoring.Sample{}
 
 	for n := range uint64(30) {
 		for _, node := range j.Nodes {
@@ -29,7 +30,7 @@ func backToNormal() *judge {
 			write := operation{Node: node, Kind: linearizability.Put, Call: at, Return: at + time.Millisecond}
 			write.Outcome = linearizability.OK
 			j.History.Operations = append(j.History.Operations, write)
-			j.samples[node] = append(j.samples[node], monitoring.Sample{At: at, Node: node, Status: &harness.Status{Applied: n, Snapshot: n}})
+			j.Samples[node] = append(j.Samples[node], monitoring.Sample{At: at, Node: node, Status: &harness.Status{Applied: n, Snapshot: n}})
 			j.Usage[n%2][node] = containers.Usage{Files: 3, Open: 1}
 		}
 	}
@@ -57,7 +58,7 @@ func electionsAt(seconds ...time.Duration) func(*judge) {
 
 func lastSnapshotAt(index uint64) func(*judge) {
 	return func(j *judge) {
-		for _, s := range j.samples["n2"] {
+		for _, s := range j.Samples["n2"] {
 			s.Status.Snapshot = min(s.Status.Snapshot, index)
 		}
 	}

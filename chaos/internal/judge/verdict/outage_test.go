@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
@@ -24,7 +25,7 @@ func TestAnOutageHasOneValueWithOrWithoutAMajority(t *testing.T) {
 }
 
 func TestAnElectionInWhichNoClientTriedIsAnOutage(t *testing.T) {
-	elects := func(r *Record) {
+	elects := func(r *record.Record) {
 		r.Observed.Leaderless = []control.Interval{{From: troubled.From, To: troubled.From + 3*time.Second}}
 	}
 

@@ -3,25 +3,17 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 )
 
-// Overlap says that the fault with the number Inner was planned to begin while the fault Outer was in force.
-type Overlap struct {
-	Outer int `json:"outer"`
-	Inner int `json:"inner"`
-	// MissedBy is the time from the heal of one fault until the other took effect. It is zero if both were in force together.
-	MissedBy time.Duration `json:"missed_by_ns,omitempty"`
-}
-
 // missedOverlaps returns a sentence about the overlaps that the run has missed, or none. A missed overlap changes no verdict, because each
 // fault has happened. But the run has not tested what its schedule says.
-func (s Summary) missedOverlaps() []string {
-	missed := slices.DeleteFunc(slices.Clone(s.Overlaps), func(o Overlap) bool { return o.MissedBy == 0 })
+func (s Result) missedOverlaps() []string {
+	missed := slices.DeleteFunc(slices.Clone(s.Overlaps), func(o record.Overlap) bool { return o.MissedBy == 0 })
 	if len(missed) == 0 {
 		return nil
 	}
@@ -35,7 +27,7 @@ func (s Summary) missedOverlaps() []string {
 	return []string{sentence}
 }
 
-func (s Summary) faultName(number int) string {
+func (s Result) faultName(number int) string {
 	i := slices.IndexFunc(s.Faults, func(f fault.Record) bool { return f.Number == number })
 	if i < 0 {
 		return fmt.Sprintf("#%d", number)

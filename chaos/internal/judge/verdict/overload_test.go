@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/observe/overload"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -13,7 +14,7 @@ import (
 var heavyLoad = overload.Sign{Load: 45, Cores: 2}
 
 func TestAnOverloadExcusesALongWaitButNoWrongState(t *testing.T) {
-	r := Record{Converged: &Converged{Nodes: 3, Error: "n1 is behind"}}
+	r := record.Record{Converged: &record.Converged{Nodes: 3, Error: "n1 is behind"}}
 	calm := Judge(t.Context(), r)
 
 	r.Overload = heavyLoad

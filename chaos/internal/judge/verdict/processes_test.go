@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
 func TestALoopThatHasEndedItsRunLeavesItUnknown(t *testing.T) {
 	for _, endless := range []bool{false, true} {
 		j := &judge{}
-		j.Halt = &Halt{At: time.Second, Loop: "n1 was in main.apply", Endless: endless}
+		j.Halt = &record.Halt{At: time.Second, Loop: "n1 was in main.apply", Endless: endless}
 		j.checkProcesses()
 
 		doubts := slices.ContainsFunc(j.result.Checks, func(c Check) bool { return c.Verdict == Unknown && strings.Contains(c.Reason, "main.apply") })
@@ -36,7 +37,7 @@ func TestANodeWhoseStatusHangsIsLostOnlyInVirtualTime(t *testing.T) {
 	for _, speed := range []*control.Speed{nil, {}} {
 		j := &judge{}
 		j.result.Verdict = Unknown
-		j.Converged = &Converged{Unreadable: "n1"}
+		j.Converged = &record.Converged{Unreadable: "n1"}
 		j.Speed = speed
 
 		if j.hasHungStatus() != (speed != nil) {

@@ -275,7 +275,7 @@ func (p *progress) reported(s liveness.Stall) (terms uint64, leaderless bool) {
 	leading := 0
 	for _, node := range s.Connected {
 		var seen []uint64
-		for _, sample := range p.samples[node] {
+		for _, sample := range p.Samples[node] {
 			if sample.Status == nil || sample.At < s.From+noticedWithin || sample.At > s.To-noticedWithin {
 				continue
 			}
@@ -337,7 +337,7 @@ func (w wait) String() string {
 
 // needs returns the promises without which a store need not serve in a state. A removed node can disturb the others only by elections.
 func (j *judge) needs(s record.State) []liveness.Promise {
-	return slices.DeleteFunc(liveness.Needed(s.Effects), func(p liveness.Promise) bool {
+	return slices.DeleteFunc(record.Needed(s.Effects), func(p liveness.Promise) bool {
 		return p == liveness.RemovedNodes && j.leaderKnown() && liveness.Campaigns(j.Observed, s.Interval) < 2
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -21,7 +22,7 @@ import (
 // cluster is the record of 100 s in which n1 leads three nodes. Each node gets a put, a get and a request for its status every second. The
 // store promises only what each Raft must do.
 type cluster struct {
-	Record
+	record.Record
 	t *testing.T
 }
 
@@ -34,10 +35,10 @@ func healthy(t *testing.T) *cluster {
 	c := &cluster{t: t}
 	c.Nodes = five[:3]
 	c.TryAll = []int{1}
-	c.Bounds = Bounds{}.Or(3, harness.Pace{})
+	c.Bounds = record.Bounds{}.Or(3, harness.Pace{})
 	c.Tolerated = humanize.Strings(liveness.Promises)
 	c.Observed = monitoring.Observed{Commit: 100, Elections: []monitoring.Election{{Node: "n1", Term: 1}}}
-	c.samples = map[string][]monitoring.Sample{}
+	c.Samples = map[string][]monitoring.Sample{}
 
 	for second := range 100 {
 		for i, node := range c.Nodes {
@@ -46,7 +47,7 @@ func healthy(t *testing.T) *cluster {
 			if node == "n1" {
 				status.Role = "leader"
 			}
-			c.samples[node] = append(c.samples[node], monitoring.Sample{At: at, Node: node, Status: &status})
+			c.Samples[node] = append(c.Samples[node], monitoring.Sample{At: at, Node: node, Status: &status})
 
 			for _, kind := range []linearizability.Kind{linearizability.Put, linearizability.Get} {
 				op := operation{Client: 1, Node: node, Kind: kind, Call: at, Return: at + time.Millisecond}
@@ -109,7 +110,7 @@ func (c *cluster) spare(nodes ...string) *cluster {
 }
 
 func (c *cluster) report(node string, change func(*harness.Status)) *cluster {
-	for _, s := range c.samples[node] {
+	for _, s := range c.Samples[node] {
 		if isTroubled(s.At) {
 			change(s.Status)
 		}
@@ -121,7 +122,7 @@ func (c *cluster) freeze(node string) *cluster {
 	return c.report(node, func(s *harness.Status) { s.Applied = 10 })
 }
 
-func (c *cluster) with(change func(*Record)) *cluster {
+func (c *cluster) with(change func(*record.Record)) *cluster {
 	change(&c.Record)
 	return c
 }
@@ -133,7 +134,7 @@ func (c *cluster) judged() (Result, Check) {
 
 // jumpTerm raises the term of a node once, in the middle of the trouble.
 func (c *cluster) jumpTerm(node string) *cluster {
-	for _, s := range c.samples[node] {
+	for _, s := range c.Samples[node] {
 		if s.At > middle(troubled) {
 			s.Status.Term += 100
 		}
@@ -149,11 +150,13 @@ func campaigning(s *harness.Status) {
 func without(node string) chain.Span { return chain.Span{Down: []string{node}} }
 
 func TestEachStallHasItsSymptomAlthoughTheStoreRecoversLater(t *testing.T) {
-	failedHeal := func(r *Record) {
+	failedHeal := func(r *record.Record) {
 		r.Faults[0].Unhealed = true
-		r.Healed = &Healed{Problems: []string{"add n3: refused"}}
+		r.Healed = &record.Healed{Problems: []string{"add n3: refused"}}
 	}
-	refusedAdd := func(r *Record) { r.Faults[0].Refused = fault.RefusedCommand{Interval: troubled, Command: "add n3"} }
+	refusedAdd := func(r *record.Record) {
+		r.Faults[0].Refused = fault.RefusedCommand{Interval: troubled, Command: "add n3"}
+	}
 
 	for symptom, runs := range map[liveness.Symptom]map[string]*cluster{
 		liveness.NoLeader: {
@@ -193,13 +196,13 @@ func TestEachStallHasItsSymptomAlthoughTheStoreRecoversLater(t *testing.T) {
 func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 	lagging := func(s *harness.Status) { s.Applied -= 5 }
 	cached := func(s *harness.Status) { s.Applied -= s.Applied % 10 }
-	noFailover := func(r *Record) { r.NoFailover = true }
-	failedOnce := func(r *Record) {
+	noFailover := func(r *record.Record) { r.NoFailover = true }
+	failedOnce := func(r *record.Record) {
 		r.History.Operations[0].Kind = linearizability.CAS
 		r.History.Operations[0].Outcome = linearizability.Failed
 	}
-	longBackoff := func(r *Record) {
-		for _, s := range r.samples["n2"][10:85] {
+	longBackoff := func(r *record.Record) {
+		for _, s := range r.Samples["n2"][10:85] {
 			s.Status.Applied = 10
 		}
 	}
@@ -230,7 +233,7 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 }
 
 func TestAnOutageThatPlainRaftMayHaveFailsOnlyIfItIsPromised(t *testing.T) {
-	disrupted := func(r *Record) {
+	disrupted := func(r *record.Record) {
 		r.Observed.Terms = []monitoring.Term{{At: 20 * time.Second, Term: 2}, {At: 30 * time.Second, Term: 3}}
 	}
 	n3 := []string{"n3"}
@@ -271,7 +274,7 @@ func TestEachStoreMustRecoverAfterTheHealOfABridge(t *testing.T) {
 
 func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 	run := healthy(t).freeze("n2")
-	run.Converged = &Converged{Interval: control.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
+	run.Converged = &record.Converged{Interval: control.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
 
 	r, c := run.judged()
 	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != checklist.Converged || strings.Contains(r.Reason, "for a leader") {
@@ -280,17 +283,17 @@ func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 }
 
 func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
-	for want, plant := range map[string]func(*Record){
-		"the limit without a leader is 24s": func(r *Record) {
+	for want, plant := range map[string]func(*record.Record){
+		"the limit without a leader is 24s": func(r *record.Record) {
 			r.Election = 8 * time.Second
-			r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
+			r.Bounds = record.Bounds{}.Or(3, harness.Pace{Election: r.Election})
 		},
-		"an election storm: 140 terms in 1.4s": func(r *Record) {
+		"an election storm: 140 terms in 1.4s": func(r *record.Record) {
 			for i := range 20 {
 				r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}
 		},
-		"median 300ms, compared with 1ms before": func(r *Record) {
+		"median 300ms, compared with 1ms before": func(r *record.Record) {
 			for i, op := range r.History.Operations {
 				if op.Call > troubled.To {
 					r.History.Operations[i].Return = op.Call + 300*time.Millisecond
@@ -306,11 +309,11 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 }
 
 func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *testing.T) {
-	onlyRoles := func(r *Record) { r.Observed.Commit = 0 }
-	noStatus := func(r *Record) {
+	onlyRoles := func(r *record.Record) { r.Observed.Commit = 0 }
+	noStatus := func(r *record.Record) {
 		r.NoMonitor = "no status"
 		r.Observed = monitoring.Observed{}
-		r.samples = nil
+		r.Samples = nil
 	}
 
 	for name, run := range map[string]*cluster{
@@ -323,7 +326,7 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 			t.Errorf("%s: want UNKNOWN with the line, got %+v", name, c)
 		}
 
-		run.NodeLogs = []NodeLog{{Node: "n1", text: "candidate in term 1"}}
+		run.NodeLogs = []record.NodeLog{{Node: "n1", Text: "candidate in term 1"}}
 		_, c = run.judged()
 		if c.Verdict != Fail {
 			t.Errorf("%s, with an election in its log: want FAIL, got %+v", name, c)
@@ -333,13 +336,13 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 
 func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 	const wanted = 10*time.Second + 511*time.Millisecond // half a second before the next acknowledgement
-	hangs := func(r *Record) {
+	hangs := func(r *record.Record) {
 		op := operation{Client: 2, Node: "n1", Kind: linearizability.Put, Call: wanted, Return: wanted + time.Second}
 		op.Outcome = linearizability.Failed
 		r.History.Operations = append(r.History.Operations, op)
 	}
-	reads := func(r *Record) { r.History.Operations[len(r.History.Operations)-1].Kind = linearizability.Get }
-	elects := func(r *Record) {
+	reads := func(r *record.Record) { r.History.Operations[len(r.History.Operations)-1].Kind = linearizability.Get }
+	elects := func(r *record.Record) {
 		r.Observed.Leaderless = []control.Interval{{From: wanted, To: wanted + 600*time.Millisecond}}
 	}
 
@@ -357,7 +360,7 @@ func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 
 func TestALimitedBandwidthExplainsAStallOnlyIfTheValuesFillIt(t *testing.T) {
 	for size, want := range map[int]Verdict{100: Fail, 64 << 10: Unknown} {
-		padded := func(r *Record) { r.Options = map[string]any{"value_size": size} }
+		padded := func(r *record.Record) { r.Options = map[string]any{"value_size": size} }
 		if _, c := healthy(t).with(padded).inject("bandwidth n1").refuseWrites().judged(); c.Verdict != want {
 			t.Errorf("values of %d bytes: want %s, got %+v", size, want, c)
 		}
@@ -395,10 +398,10 @@ func TestOnlyACommandThatKeepsFailingGetsAWarning(t *testing.T) {
 }
 
 func TestABoundThatHasRisenByLessThanASecondGetsNoWarning(t *testing.T) {
-	usual := Bounds{}.Or(3, harness.Pace{}).Leader
-	r, _ := healthy(t).inject("crash n3").with(func(r *Record) {
+	usual := record.Bounds{}.Or(3, harness.Pace{}).Leader
+	r, _ := healthy(t).inject("crash n3").with(func(r *record.Record) {
 		r.Election = usual/3 + 100*time.Millisecond
-		r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
+		r.Bounds = record.Bounds{}.Or(3, harness.Pace{Election: r.Election})
 	}).judged()
 
 	if len(r.Warnings) > 0 {
@@ -407,7 +410,7 @@ func TestABoundThatHasRisenByLessThanASecondGetsNoWarning(t *testing.T) {
 }
 
 func TestALeaderThatRefusesWritesHasAnotherKindOfStallThanOneThatLetsThemHang(t *testing.T) {
-	hangAtLeader := func(r *Record) {
+	hangAtLeader := func(r *record.Record) {
 		for i, op := range r.History.Operations {
 			if op.Node == "n1" && op.Outcome == linearizability.Failed {
 				r.History.Operations[i].Outcome = linearizability.Unknown

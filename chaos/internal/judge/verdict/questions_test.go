@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
-func withQuestion(r *Record) {
+func withQuestion(r *record.Record) {
 	r.Question = &control.Question{Why: "status 200 maybe", Unknown: []string{"'put 200 !=OK'"}}
 }
 
-func withExitOfService(r *Record) {
+func withExitOfService(r *record.Record) {
 	exit := exits.Exit{Node: "proxy", At: time.Second, Code: 1, Line: "bye", Tail: []string{"no upstream", "bye"}}
 	if r.Ends == nil {
 		r.Ends = &exits.Record{}
@@ -23,7 +24,7 @@ func withExitOfService(r *Record) {
 }
 
 func TestAQuestionComesAfterAViolationAndBeforeAPass(t *testing.T) {
-	for _, ask := range []func(*Record){withQuestion, withExitOfService} {
+	for _, ask := range []func(*record.Record){withQuestion, withExitOfService} {
 		for name, want := range map[string]Verdict{"exit-declared-excused": Unknown, "exit-stop-undeclared-fails": Fail} {
 			got := Judge(t.Context(), savedRecord(t, name, ask))
 			if got.Verdict != want || got.ExitCode != ExitCode(want) || len(got.Undeclared) == 0 {
@@ -44,7 +45,7 @@ func TestTheExitOfAServiceIsShownAndPassesWithThePrintedLine(t *testing.T) {
 		t.Errorf("the last lines are missing in:\n%s", shown)
 	}
 
-	declared := savedRecord(t, "exit-declared-excused", func(r *Record) {
+	declared := savedRecord(t, "exit-declared-excused", func(r *record.Record) {
 		withExitOfService(r)
 		r.Ends.Deliberate = regexp.MustCompile(strings.Join(got.Undeclared[0].Patterns, "|"))
 	})

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftlab/chaos/internal/record"
 )
 
 // Package json silently drops the field of an embedded struct if another field has its name.
 func TestNoTwoFieldsOfAFileHaveOneName(t *testing.T) {
-	for _, file := range []reflect.Type{reflect.TypeFor[Record](), reflect.TypeFor[Result]()} {
+	for _, file := range []reflect.Type{reflect.TypeFor[record.Record](), reflect.TypeFor[Result]()} {
 		owners := map[string]string{}
 		for _, field := range reflect.VisibleFields(file) {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -27,7 +29,7 @@ func TestNoTwoFieldsOfAFileHaveOneName(t *testing.T) {
 }
 
 func TestTheMembersOfAReleasedRecordAreItsNodes(t *testing.T) {
-	var r Record
+	var r record.Record
 	err := json.Unmarshal([]byte(`{"members":["n1","n2"]}`), &r)
 	if err != nil || !slices.Equal(r.Nodes, []string{"n1", "n2"}) {
 		t.Errorf("got %q, %v", r.Nodes, err)

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/history/models"
@@ -15,16 +16,6 @@ import (
 
 // CopiesCheck is the name of the check that compares the own copies of the replicas. If its verdict is Nothing, nothing has compared them.
 const CopiesCheck = checklist.Copies
-
-// Copies describes how the lab has read the keys from the own copy of each node, after the final reads.
-type Copies struct {
-	control.Interval
-	Keys   int           `json:"keys"`
-	Bound  time.Duration `json:"bound_ns"`
-	Differ string        `json:"differ,omitempty"` // the first key whose copies still differed in the end, with the values
-	Unread string        `json:"unread,omitempty"` // why a copy could not be read in the end
-	Empty  bool          `json:"empty,omitempty"`  // no read has returned a value
-}
 
 // addCopies adds the check of the copies, unless hashes or the checkers of a weaker model have compared the replicas in its place.
 func (j *judge) addCopies() {
@@ -43,7 +34,7 @@ func (j *judge) addCopies() {
 }
 
 // checkCopies has the class Recovery, because a replica that differs may only be far behind.
-func checkCopies(c Copies, nodes int) Check {
+func checkCopies(c record.Copies, nodes int) Check {
 	k := passing(c.Keys, humanize.Count(c.Keys, "key")+" in the copies of "+humanize.Count(nodes, "node"))
 	k.Class = Recovery
 	switch {

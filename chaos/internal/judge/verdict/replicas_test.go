@@ -14,10 +14,10 @@ import (
 func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
 	for name, c := range map[string]struct {
 		hashes int
-		copies *Copies
+		copies *record.Copies
 		says   bool
-	}{"nothing": {0, nil, true}, "hashes": {5, nil, false}, "copies": {0, &Copies{Keys: 1}, false}} {
-		j := &judge{Record: Record{Final: &FinalReads{}, Copies: c.copies, Observed: monitoring.Observed{Hashes: c.hashes}}}
+	}{"nothing": {0, nil, true}, "hashes": {5, nil, false}, "copies": {0, &record.Copies{Keys: 1}, false}} {
+		j := &judge{Record: record.Record{Final: &record.FinalReads{}, Copies: c.copies, Observed: monitoring.Observed{Hashes: c.hashes}}}
 		j.Nodes, j.result.Verdict, j.result.Faults = []string{"n1", "n2"}, Pass, []fault.Record{{}}
 		j.addCopies()
 		if reason := strings.Join(j.result.Caveats(), "; "); strings.Contains(reason, "replicas were not compared") != c.says {
@@ -28,7 +28,7 @@ func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
 
 func TestALowerTermFailsUnlessItsNodeHasLeftTheCluster(t *testing.T) {
 	for left, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
-		var r Record
+		var r record.Record
 		r.Observed = monitoring.Observed{Samples: 9, TermsCompared: 5}
 		r.Observed.Findings = []monitoring.Finding{{At: 2 * time.Second, Rule: monitoring.TermMonotonic, Node: "n1"}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{left}, From: time.Second}}
@@ -39,7 +39,7 @@ func TestALowerTermFailsUnlessItsNodeHasLeftTheCluster(t *testing.T) {
 }
 
 func TestALowerTermFailsLongAfterItsNodeHasJoinedAgain(t *testing.T) {
-	var r Record
+	var r record.Record
 	r.Observed = monitoring.Observed{Samples: 9, TermsCompared: 5}
 	r.Observed.Findings = []monitoring.Finding{{At: time.Minute, Rule: monitoring.TermMonotonic, Node: "n1"}}
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
@@ -49,8 +49,8 @@ func TestALowerTermFailsLongAfterItsNodeHasJoinedAgain(t *testing.T) {
 }
 
 func TestCopiesThatDifferAtOnePositionAreAWrongStateAndNoWait(t *testing.T) {
-	for converged, want := range map[Converged]Class{{Nodes: 2}: Safety, {Unreported: "no position"}: Recovery, {Error: "behind"}: Recovery} {
-		j := &judge{Record: Record{Converged: &converged, Copies: &Copies{Keys: 1, Differ: "for key a"}}}
+	for converged, want := range map[record.Converged]Class{{Nodes: 2}: Safety, {Unreported: "no position"}: Recovery, {Error: "behind"}: Recovery} {
+		j := &judge{Record: record.Record{Converged: &converged, Copies: &record.Copies{Keys: 1, Differ: "for key a"}}}
 		j.addCopies()
 		if c := j.result.Checks[0]; c.Verdict != Fail || c.Class != want {
 			t.Errorf("after %+v: got %+v, want FAIL of the class %s", converged, c, want)
@@ -60,7 +60,7 @@ func TestCopiesThatDifferAtOnePositionAreAWrongStateAndNoWait(t *testing.T) {
 
 func TestAForgottenVoteFailsUnlessAFaultHasKeptItFromTheDisk(t *testing.T) {
 	for kind, want := range map[fault.Kind]Verdict{fault.Crash: Fail, fault.PowerCut: Fail, fault.DiskHang: Pass, fault.OldCopy: Pass} {
-		var r Record
+		var r record.Record
 		r.Observed = monitoring.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
 		r.Observed.Findings = []monitoring.Finding{{Since: time.Second, At: time.Minute, Rule: monitoring.VotePersistent, Node: "n1"}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: kind}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
@@ -76,7 +76,7 @@ func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
 	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
 	f.Parts = record.PartsFromEvents(f)
 	for node, want := range map[string]bool{"n1": false, "n2": true} {
-		left, _ := unexcused(Record{Summary: Summary{Faults: []fault.Record{f}}}, []monitoring.Finding{{Rule: monitoring.TermMonotonic, Node: node}})
+		left, _ := unexcused(record.Record{Summary: record.Summary{Faults: []fault.Record{f}}}, []monitoring.Finding{{Rule: monitoring.TermMonotonic, Node: node}})
 		if got := len(left) == 0; got != want {
 			t.Errorf("%s: got %v, want %v", node, got, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -15,19 +16,21 @@ import (
 
 // leaderlessAfter heals the fault at 20 s. The cluster has no leader and serves no write until 50 s.
 func leaderlessAfter(t *testing.T, text string) *cluster {
-	return healthy(t).inject(text).refuseWrites().with(func(r *Record) {
+	return healthy(t).inject(text).refuseWrites().with(func(r *record.Record) {
 		r.Faults[0].To = 20 * time.Second
 		r.Observed.Leaderless = []control.Interval{troubled}
 		r.Observed.Elections = append(r.Observed.Elections, monitoring.Election{At: troubled.To, Node: "n1", Term: 2})
 	})
 }
 
-func startingIn(start time.Duration) func(*Record) { return func(r *Record) { r.SlowStart = start } }
+func startingIn(start time.Duration) func(*record.Record) {
+	return func(r *record.Record) { r.SlowStart = start }
+}
 
 func TestOnlyARestartGetsTheTimeOfAStart(t *testing.T) {
 	slow := startingIn(25 * time.Second)
-	declared := func(r *Record) { r.Recovery = 25 * time.Second }
-	restartedEarlier := func(r *Record) { // n2 answers again at 6 s
+	declared := func(r *record.Record) { r.Recovery = 25 * time.Second }
+	restartedEarlier := func(r *record.Record) { // n2 answers again at 6 s
 		r.Faults[0].From = 2 * time.Second
 		r.Faults[0].To = 5 * time.Second
 		r.Observed.Leaderless = []control.Interval{troubled}
@@ -65,7 +68,7 @@ func TestANodeInARollingRestartHasOnlyTheTimeOfAStart(t *testing.T) {
 
 func TestASlowFirstElectionLetsNoSlowFailoverPass(t *testing.T) {
 	for isUnmeasured, want := range map[bool]Verdict{true: Unknown, false: Fail} {
-		r, got := leaderlessAfter(t, "crash n1").with(func(r *Record) {
+		r, got := leaderlessAfter(t, "crash n1").with(func(r *record.Record) {
 			r.FirstElection = 15 * time.Second
 			r.Unmeasured = isUnmeasured
 		}).judged()
@@ -81,16 +84,16 @@ func TestAFirstFailoverBeyondTheDefaultBoundPassesOnlyIfItIsDeclared(t *testing.
 	for name, c := range map[string]struct {
 		took     time.Duration
 		declared bool
-		set      Bounds
+		set      record.Bounds
 		want     Verdict
 	}{
 		"within the default":   {took: 10 * time.Second, want: Pass},
 		"beyond the default":   {took: 25 * time.Second, want: Unknown},
 		"a declared election":  {took: 25 * time.Second, declared: true, want: Pass},
 		"ten times as slow":    {took: 250 * time.Second, declared: true, want: Pass},
-		"the user's own bound": {took: 25 * time.Second, set: Bounds{Leader: time.Minute}, want: Pass},
+		"the user's own bound": {took: 25 * time.Second, set: record.Bounds{Leader: time.Minute}, want: Pass},
 	} {
-		r, got := healthy(t).inject("crash n3").with(func(r *Record) {
+		r, got := healthy(t).inject("crash n3").with(func(r *record.Record) {
 			r.Election = c.took
 			r.HasFailover = c.declared
 			r.Bounds = c.set.Or(3, harness.Pace{Election: c.took})
@@ -108,8 +111,8 @@ func withNewcomer(t *testing.T, text string, status func(at time.Duration, own h
 	c := healthy(t).inject(text)
 	c.Observed.Applied = 100
 	c.Faults[0].Joined = map[string]time.Duration{"s1": troubled.From}
-	for _, s := range c.samples["n2"][10:50] {
-		c.samples["s1"] = append(c.samples["s1"], monitoring.Sample{At: s.At, Node: "s1", Status: status(s.At, *s.Status)})
+	for _, s := range c.Samples["n2"][10:50] {
+		c.Samples["s1"] = append(c.Samples["s1"], monitoring.Sample{At: s.At, Node: "s1", Status: status(s.At, *s.Status)})
 	}
 	return c
 }
@@ -146,7 +149,7 @@ func TestANewNodeIsCoveredOnlyIfFollowersReportAnIndex(t *testing.T) {
 		"no new node":      {harness.Status{Role: "follower"}, false, Pass},
 	} {
 		run := withNewcomer(t, "add all", func(time.Duration, harness.Status) *harness.Status { return &c.follower })
-		for _, s := range slices.Concat(run.samples["n2"], run.samples["n3"]) {
+		for _, s := range slices.Concat(run.Samples["n2"], run.Samples["n3"]) {
 			*s.Status = c.follower
 		}
 		if !c.joins {
@@ -161,7 +164,7 @@ func TestANewNodeIsCoveredOnlyIfFollowersReportAnIndex(t *testing.T) {
 }
 
 func TestTheWaitForAChangeOfMembersHidesNoStall(t *testing.T) {
-	_, got := healthy(t).inject("crash n2").inject("add all").refuseWrites().with(func(r *Record) {
+	_, got := healthy(t).inject("crash n2").inject("add all").refuseWrites().with(func(r *record.Record) {
 		r.Faults[0] = fault.Record{Number: 1, Fault: r.Faults[0].Fault, From: 8 * time.Second, To: 9 * time.Second, Unsettled: true}
 		r.Faults[1].InForce = troubled.To
 	}).judged()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -17,7 +18,7 @@ func TestAResultIsReadAsItWasWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	written := Result{
-		Summary: Summary{Verdict: Fail, Backend: "kubernetes"}, Dir: dir.Dir(), Checks: []Check{{Name: "log order", Verdict: Fail}},
+		Summary: record.Summary{Verdict: Fail, Backend: "kubernetes"}, Dir: dir.Dir(), Checks: []Check{{Name: "log order", Verdict: Fail}},
 		Observed: monitoring.Observed{Samples: 7}, Linearizable: linearizability.Report{Verdict: Pass},
 		LogOrder: linearizability.CheckLogOrder(append(claims(5), claims(5)...), nil),
 	}

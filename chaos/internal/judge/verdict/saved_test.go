@@ -89,10 +89,10 @@ func unpack(t *testing.T, name string) string {
 }
 
 // savedRecord returns the record of a saved run, after some changes.
-func savedRecord(t *testing.T, name string, changes ...func(*Record)) Record {
+func savedRecord(t *testing.T, name string, changes ...func(*record.Record)) record.Record {
 	t.Helper()
 	dir := unpack(t, name)
-	r, err := ReadRecord(dir)
+	r, err := record.Read(dir)
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -139,7 +139,7 @@ func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 	expected := expectedChecks(t)
 	for _, kind := range exits.Kinds() {
 		name := fmt.Sprintf("exit-%s-excused", kind)
-		r := savedRecord(t, name, func(r *Record) {
+		r := savedRecord(t, name, func(r *record.Record) {
 			r.Ends.Causes = slices.DeleteFunc(r.Ends.Causes, func(c exits.Cause) bool { return c.Kind == kind })
 		})
 
@@ -149,7 +149,7 @@ func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 		}
 	}
 
-	undeclared := savedRecord(t, "exit-declared-excused", func(r *Record) { r.Ends.Deliberate = nil })
+	undeclared := savedRecord(t, "exit-declared-excused", func(r *record.Record) { r.Ends.Deliberate = nil })
 	if Judge(t.Context(), undeclared).Verdict != Fail {
 		t.Error("exit-declared-excused does not fail without its declaration")
 	}
@@ -175,7 +175,7 @@ func TestTheLineThatARunPrintsAcceptsItsEnd(t *testing.T) {
 			t.Errorf("%s prints %s, but tells a hunt %+v", name, line[0], red.Undeclared)
 		}
 
-		got := Judge(t.Context(), savedRecord(t, name, func(r *Record) {
+		got := Judge(t.Context(), savedRecord(t, name, func(r *record.Record) {
 			if line[1] == "exits" {
 				r.Ends.Deliberate = regexp.MustCompile(line[2])
 			} else {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -12,7 +13,7 @@ import (
 func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 	const limit = "the program called sync, which was refused"
 	for _, v := range []Verdict{Pass, Fail, Unknown, Environment} {
-		r := Result{Summary: Summary{Verdict: v, Limits: []string{limit}}, Checks: []Check{{Name: "a", Verdict: v}}}
+		r := Result{Summary: record.Summary{Verdict: v, Limits: []string{limit}}, Checks: []Check{{Name: "a", Verdict: v}}}
 		if strings.Contains(r.reason(false), limit) || !strings.Contains(r.Text(), "\nnot covered: "+limit+"\n") {
 			t.Errorf("%s: want the limit on a line of its own, and not in %q:\n%s", v, r.reason(false), r.Text())
 		}
@@ -21,16 +22,16 @@ func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 
 func TestOnlySuccessfulFinalReadsProveAFaultAndThatNoDataWasLost(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*Record)
+		change func(*record.Record)
 		proven Verdict
 		intact bool
 	}{
-		"they succeed":            {func(*Record) {}, Pass, true},
+		"they succeed":            {func(*record.Record) {}, Pass, true},
 		"they are late":           {failures[checklist.Finals].plant, Unknown, false},
-		"they end with an error":  {func(r *Record) { r.Final.Error = "too long" }, Unknown, false},
-		"the workload has none":   {func(r *Record) { r.Final.OK = 0 }, Pass, false},
-		"a checker has no result": {func(r *Record) { r.Workload.Checkers = []workload.Checker{{Name: "panics"}} }, Pass, false},
-		"the fault has no target": {func(r *Record) { r.Faults[0].Nodes = nil }, Unknown, true},
+		"they end with an error":  {func(r *record.Record) { r.Final.Error = "too long" }, Unknown, false},
+		"the workload has none":   {func(r *record.Record) { r.Final.OK = 0 }, Pass, false},
+		"a checker has no result": {func(r *record.Record) { r.Workload.Checkers = []workload.Checker{{Name: "panics"}} }, Pass, false},
+		"the fault has no target": {func(r *record.Record) { r.Faults[0].Nodes = nil }, Unknown, true},
 	} {
 		record := correct(t)
 		record.Final.OK = 10

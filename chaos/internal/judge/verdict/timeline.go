@@ -14,9 +14,6 @@ import (
 
 // This file reads from the timeline which nodes were down, cut off or slow, and when.
 
-// Timeline returns what the lab has done during the run.
-func (s Summary) Timeline() record.Timeline { return record.TimelineOf(s.Faults...) }
-
 // timeline builds the timeline once for all checks.
 func (j *judge) timeline() *record.Timeline {
 	if j.built == nil {
@@ -163,7 +160,7 @@ func overlapped(f fault.Record, all []fault.Record) bool {
 func timesWithoutLeader(t record.Timeline, seen monitoring.Observed) []control.Interval {
 	gaps := slices.Concat(seen.Leaderless, leaderCutOff(t, seen.Elections), electionsOfPlans(t))
 	for _, e := range t.Effects {
-		gaps = append(gaps, liveness.Leaderless(e, seen)...)
+		gaps = append(gaps, e.Leaderless(seen)...)
 	}
 
 	states := statesIn(inForce, t.Scheduled)

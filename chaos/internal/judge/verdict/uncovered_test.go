@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
@@ -22,7 +23,7 @@ func TestGuaranteesAreNotCoveredUnlessAnOperationWasOwed(t *testing.T) {
 }
 
 func TestNoCheckPassesARunThatHasRecordedNothing(t *testing.T) {
-	r := Judge(t.Context(), Record{Guarantees: &control.Guarantees{}, Final: &FinalReads{}, Converged: &Converged{}, Copies: &Copies{}})
+	r := Judge(t.Context(), record.Record{Guarantees: &control.Guarantees{}, Final: &record.FinalReads{}, Converged: &record.Converged{}, Copies: &record.Copies{}})
 	for _, c := range r.Checks {
 		if c.Verdict == Pass {
 			t.Errorf("got %+v", c)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -55,7 +56,7 @@ func TestNoWorkloadCountsAWriteAsAReadFromTheIsolatedLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		ops := []linearizability.Operation{{Node: "n1", Kind: c.kind, Call: 12 * time.Second}}
-		j := &judge{Record: Record{Summary: Summary{Faults: []fault.Record{isolated}}, Workload: w, History: linearizability.History{Operations: ops}}}
+		j := &judge{Record: record.Record{Summary: record.Summary{Faults: []fault.Record{isolated}}, Workload: w, History: linearizability.History{Operations: ops}}}
 		if got := j.checkCoverage().Reason; strings.Contains(got, "no client read") == c.counts {
 			t.Errorf("workload %s, only %s at the isolated leader: the coverage check misses %q; want that it counts as a read: %v", c.workload, c.kind, got, c.counts)
 		}

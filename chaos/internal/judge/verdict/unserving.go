@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/history/refusal"
@@ -137,7 +138,7 @@ func (p *progress) triesInVain(calm control.Interval, placeOf func(*operation) s
 func isService(op *operation) bool { return liveness.IsWrite(op) || liveness.IsRead(op) }
 
 func (p *progress) hangs(op *operation) bool {
-	return liveness.Hangs(op, cmp.Or(p.OperationTimeout, OperationMax))
+	return liveness.Hangs(op, cmp.Or(p.OperationTimeout, record.OperationMax))
 }
 
 func (p *progress) hangingAtOneNode(tries load) string {
@@ -221,7 +222,7 @@ func (p *progress) sinceRemoval(node string, tries control.Interval) control.Int
 
 // roleDuring returns the role that a node has reported, in one term, before and after a time. Otherwise the result is empty.
 func (j *judge) roleDuring(node string, during control.Interval) string {
-	samples := j.samples[node]
+	samples := j.Samples[node]
 	first := sort.Search(len(samples), func(i int) bool { return samples[i].At > during.From }) - 1
 	last := sort.Search(len(samples), func(i int) bool { return samples[i].At > during.To })
 	if first < 0 {

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
-func failing(during control.Interval, nodes ...string) func(*Record) {
-	return func(r *Record) {
+func failing(during control.Interval, nodes ...string) func(*record.Record) {
+	return func(r *record.Record) {
 		for i, op := range r.History.Operations {
 			isHit := slices.Contains(nodes, op.Node) && during.From <= op.Call && op.Call < during.To
 			if isHit && op.Kind == linearizability.Get {
@@ -24,7 +25,7 @@ func failing(during control.Interval, nodes ...string) func(*Record) {
 
 func TestAMemberThatStopsServingIsNoticedWhileOthersServe(t *testing.T) {
 	leads := func(s *harness.Status) { s.Role = "leader" }
-	injectsNothing := func(r *Record) { r.Faults[0].Parts = []fault.Record{} }
+	injectsNothing := func(r *record.Record) { r.Faults[0].Parts = []fault.Record{} }
 	formerLeader := healthy(t).report("n2", leads).
 		with(failing(always, "n3")).with(failing(fromSecond(0, 11), "n2")).with(failing(fromSecond(50, 100), "n2"))
 
@@ -48,8 +49,8 @@ func TestAMemberThatStopsServingIsNoticedWhileOthersServe(t *testing.T) {
 }
 
 // withDeletes turns each get into a delete, which has this result at the followers.
-func withDeletes(atFollowers linearizability.Result) func(*Record) {
-	return func(r *Record) {
+func withDeletes(atFollowers linearizability.Result) func(*record.Record) {
+	return func(r *record.Record) {
 		for i := range r.History.Operations {
 			op := &r.History.Operations[i]
 			if op.Kind != linearizability.Get {
@@ -68,10 +69,10 @@ func TestAWriteThatOnlyTheLeaderServesIsNoticedIfFollowersServeOthers(t *testing
 	lost := withDeletes(linearizability.Result{Outcome: linearizability.Unknown, Error: "status 405"})
 	refused := withDeletes(linearizability.Result{Outcome: linearizability.Failed, Error: "status 405"})
 	readOnly := withDeletes(linearizability.Result{Outcome: linearizability.Failed, Error: "read-only"})
-	byProgram := func(r *Record) { r.Declared = []string{"put", "delete"} }
-	noStatus := func(r *Record) { r.NoMonitor = "no status" }
-	failingPuts := func(every int) func(*Record) {
-		return func(r *Record) {
+	byProgram := func(r *record.Record) { r.Declared = []string{"put", "delete"} }
+	noStatus := func(r *record.Record) { r.NoMonitor = "no status" }
+	failingPuts := func(every int) func(*record.Record) {
+		return func(r *record.Record) {
 			for i, op := range r.History.Operations {
 				if op.Kind == linearizability.Put && op.Node != "n1" && int(op.Call.Seconds())%every == 0 {
 					r.History.Operations[i].Outcome = linearizability.Unknown
@@ -79,7 +80,7 @@ func TestAWriteThatOnlyTheLeaderServesIsNoticedIfFollowersServeOthers(t *testing
 			}
 		}
 	}
-	brief := func(r *Record) { r.History.Operations = r.History.Operations[:5*6] }
+	brief := func(r *record.Record) { r.History.Operations = r.History.Operations[:5*6] }
 
 	for name, c := range map[string]struct {
 		run  *cluster

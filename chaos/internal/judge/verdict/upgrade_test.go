@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/linearizability"
 )
@@ -26,12 +28,17 @@ func oldRun(t *testing.T, files map[string]string) string {
 
 func TestTheStallOfAnOldChainStillFails(t *testing.T) {
 	run := healthy(t).chain().refuseWrites()
-	var old former
-	err := json.Unmarshal(fmt.Appendf(nil, `{"faults": [{"chain": {"stall": {"from_ns": %d, "to_ns": %d}}}]}`, troubled.From, troubled.To), &old)
+	current, err := json.Marshal(run.Record)
 	if err != nil {
 		t.Fatal(err)
 	}
-	run.upgrade(old)
+	stall := fmt.Sprintf(`"chain":{"stall":{"from_ns":%d,"to_ns":%d},`, troubled.From, troubled.To)
+	old, err := record.ReadMeasurements(oldRun(t, map[string]string{"record.json": strings.Replace(string(current), `"chain":{`, stall, 1)}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	run.Faults = old.Faults
+	run.Observed = old.Observed
 
 	r, c := run.judged()
 	if c.Verdict != Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.NoLeader {
@@ -42,11 +49,11 @@ func TestTheStallOfAnOldChainStillFails(t *testing.T) {
 func TestAnOldChainGetsItsPartsInBothFiles(t *testing.T) {
 	const text = `{"world": "docker", "faults": [{"what": {"kind": "chain"},
 		"chain": {"rounds": [{"steps": [{"what": "kill", "node": "n1"}]}]}}]}`
-	dir := oldRun(t, map[string]string{summaryFile: text, recordFile: text})
+	dir := oldRun(t, map[string]string{record.SummaryFile: text, "record.json": text})
 
-	summary, unreadSummary := ReadSummary(dir)
-	measured, unreadRecord := ReadMeasurements(dir)
-	for _, s := range []Summary{summary, measured.Summary} {
+	summary, unreadSummary := record.ReadSummary(dir)
+	measured, unreadRecord := record.ReadMeasurements(dir)
+	for _, s := range []record.Summary{summary, measured.Summary} {
 		injections := s.Timeline().Injections
 		if s.Backend != "docker" || len(injections) != 1 || injections[0].Name() != "crash n1" {
 			t.Errorf("got %q with %+v (%v, %v)", s.Backend, injections, unreadSummary, unreadRecord)
@@ -60,7 +67,7 @@ func TestOnlyAnOldGapGetsItsOwnKind(t *testing.T) {
 		"the stream went back: watch after 2 (#3 at n1) delivered a at position 1": "repeated-event",
 	} {
 		checked := fmt.Sprintf(`{"sentences": {"repeated-event": %q}}`, sentence)
-		r, err := ReadResult(oldRun(t, map[string]string{summaryFile: "{}", checksFile: checked}))
+		r, err := ReadResult(oldRun(t, map[string]string{record.SummaryFile: "{}", checksFile: checked}))
 		if err != nil || len(r.Evidence.Sentences) != 1 || r.Evidence.Sentences[want] != sentence {
 			t.Errorf("got %q and %v, want %s", r.Evidence.Sentences, err, want)
 		}
@@ -70,7 +77,7 @@ func TestOnlyAnOldGapGetsItsOwnKind(t *testing.T) {
 func TestTheReportInAnOldLogBecomesAViolationWithItsFunctionAndItsNode(t *testing.T) {
 	const checked = `{"checks": [{"name": "no panic in any log", "verdict": "FAIL"}],
 		"bugs_in_logs": {"panic no entry (in main.apply)": "n2: panic: no entry 7"}}`
-	r, err := ReadResult(oldRun(t, map[string]string{summaryFile: `{"verdict": "FAIL"}`, checksFile: checked}))
+	r, err := ReadResult(oldRun(t, map[string]string{record.SummaryFile: `{"verdict": "FAIL"}`, checksFile: checked}))
 	all := r.Violations()
 	if err != nil || len(all) != 2 {
 		t.Fatalf("got %+v and %v", all, err)

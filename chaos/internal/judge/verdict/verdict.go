@@ -1,6 +1,6 @@
 // Package verdict decides from the record of a run whether the tested system kept its guarantees.
 //
-//	record, err := verdict.ReadRecord("runs/latest")
+//	record, err := record.Read("runs/latest")
 //	result := verdict.Judge(ctx, record)
 //
 // Judge needs only the record: no cluster, no fault in force, and no clock that agrees with the one of the run. `raftlab run`, a test in
@@ -14,6 +14,7 @@ package verdict
 import (
 	"fmt"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/linearizability"
 )
 
@@ -25,7 +26,7 @@ const (
 	Fail        = linearizability.Fail      // the system broke a guarantee
 	Unknown     = linearizability.Undecided // no violation was found, but evidence for a PASS is missing
 	Environment = Verdict("ENVIRONMENT")    // this machine could not run the test
-	Nothing     = Verdict("NOTHING")        // the check does not apply to the system, and does not influence the verdict of the run
+	Nothing     = record.Nothing            // the check does not apply to the system, and does not influence the verdict of the run
 )
 
 // Check is the result of one check.

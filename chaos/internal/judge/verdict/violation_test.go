@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 )
 
 func TestTheReasonBeginsWithTheGravestViolation(t *testing.T) {
-	r := Result{Summary: Summary{Verdict: Fail}}
+	r := Result{Summary: record.Summary{Verdict: Fail}}
 	for _, name := range []string{checklist.Converged, PanicsCheck} {
 		r.Checks = append(r.Checks, Check{Name: name, Verdict: Fail, Reason: "why"})
 	}

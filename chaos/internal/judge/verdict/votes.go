@@ -47,7 +47,7 @@ func meetsVote(f fault.Record, found monitoring.Finding) bool {
 }
 
 // delaysVote reports whether a fault has met the write of a vote, and the node has not gone on without that write.
-func (r Record) delaysVote(f fault.Record, found monitoring.Finding) bool {
+func (r *judge) delaysVote(f fault.Record, found monitoring.Finding) bool {
 	healed := f.HealedAt
 	if healed == 0 {
 		healed = found.At
@@ -77,8 +77,8 @@ func (r Record) delaysVote(f fault.Record, found monitoring.Finding) bool {
 }
 
 // whileVoted returns the statuses with which a node has shown the vote that it has then forgotten.
-func (r Record) whileVoted(found monitoring.Finding) (samples []monitoring.Sample) {
-	for _, s := range r.samples[found.Node] {
+func (r *judge) whileVoted(found monitoring.Finding) (samples []monitoring.Sample) {
+	for _, s := range r.Samples[found.Node] {
 		if s.At < found.Since || s.At > found.At || s.Status == nil || s.Status.Vote == nil {
 			continue
 		}
@@ -91,7 +91,7 @@ func (r Record) whileVoted(found monitoring.Finding) (samples []monitoring.Sampl
 }
 
 // lastProgress returns when a node last applied or committed entries while it showed that vote.
-func (r Record) lastProgress(found monitoring.Finding) (at time.Duration) {
+func (r *judge) lastProgress(found monitoring.Finding) (at time.Duration) {
 	index := func(s monitoring.Sample) uint64 { return cmp.Or(s.Status.Applied, s.Status.Commit) }
 
 	samples := r.whileVoted(found)
@@ -105,7 +105,7 @@ func (r Record) lastProgress(found monitoring.Finding) (at time.Duration) {
 
 // claimsToWork reports whether a node still showed that vote after a time, was ready in a role of Raft, and was not about to exit. So a
 // node also goes on if no client writes.
-func (r Record) claimsToWork(found monitoring.Finding, after time.Duration) bool {
+func (r *judge) claimsToWork(found monitoring.Finding, after time.Duration) bool {
 	if r.Ends == nil { // the run does not tell its exits
 		return false
 	}

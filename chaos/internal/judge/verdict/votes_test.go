@@ -6,12 +6,13 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
 
 // unexcused returns the findings that fail a run, and its warnings.
-func unexcused(r Record, findings []monitoring.Finding) ([]monitoring.Finding, []string) {
+func unexcused(r record.Record, findings []monitoring.Finding) ([]monitoring.Finding, []string) {
 	j := &judge{Record: r}
 	j.Observed.Findings = findings
 	j.excuseFindings()
@@ -29,11 +30,11 @@ func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 		"it ignores errors that last":      {s, 10 * s, 9 * s, false},
 		"the vote is older than the error": {8 * s, 9 * s, 8 * s, false},
 	} {
-		r := Record{samples: map[string][]monitoring.Sample{}}
+		r := record.Record{Samples: map[string][]monitoring.Sample{}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: c.from, To: c.to, HealedAt: c.to}}
 		for at := s; at <= 10*s; at += s {
 			status := &harness.Status{Vote: new("n2"), Applied: uint64(min(at, c.worksUntil))}
-			r.samples["n1"] = append(r.samples["n1"], monitoring.Sample{At: at, Status: status})
+			r.Samples["n1"] = append(r.Samples["n1"], monitoring.Sample{At: at, Status: status})
 		}
 
 		left, warnings := unexcused(r, []monitoring.Finding{{Since: s, At: 11 * s, Rule: monitoring.VotePersistent, Node: "n1"}})
@@ -65,11 +66,11 @@ func TestADiskErrorExcusesNoIdleNodeThatClaimsToWork(t *testing.T) {
 		"it is not ready":      {harness.Status{Role: "follower", Unready: true}, 6 * s, noExit, true},
 		"it has stopped":       {harness.Status{Role: "error"}, 6 * s, noExit, true},
 	} {
-		r := Record{Ends: c.ends, samples: map[string][]monitoring.Sample{}}
+		r := record.Record{Ends: c.ends, Samples: map[string][]monitoring.Sample{}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: s, To: 2 * s, HealedAt: 2 * s}}
 		c.status.Vote = new("n2")
 		for at := s; at <= c.until; at += s {
-			r.samples["n1"] = append(r.samples["n1"], monitoring.Sample{At: at, Status: &c.status})
+			r.Samples["n1"] = append(r.Samples["n1"], monitoring.Sample{At: at, Status: &c.status})
 		}
 
 		left, _ := unexcused(r, []monitoring.Finding{{Since: s, At: 11 * s, Rule: monitoring.VotePersistent, Node: "n1"}})
@@ -80,7 +81,7 @@ func TestADiskErrorExcusesNoIdleNodeThatClaimsToWork(t *testing.T) {
 }
 
 func TestACommandExcusesOnlyAVoteThatItHasMetAndWarns(t *testing.T) {
-	var r Record
+	var r record.Record
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Command}, Nodes: []string{"n1"}, From: 2 * time.Second, HealedAt: 3 * time.Second}}
 
 	for voted, want := range map[time.Duration]int{time.Second: 1, 4 * time.Second: 0} {

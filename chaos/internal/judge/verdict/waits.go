@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -108,7 +109,7 @@ func (l load) unanswered(end time.Duration) (waits []wait) {
 		w.From = max(w.From, demand.Since)
 
 		took := w.To - cmp.Or(w.Previous, w.From)
-		if try.OK && (wasPending || took > min(longest, OperationMax)) {
+		if try.OK && (wasPending || took > min(longest, record.OperationMax)) {
 			waits = append(waits, wait{Interval: w.Interval, previous: w.Previous})
 			longest = max(longest, took)
 		}
@@ -122,7 +123,7 @@ func (l load) unanswered(end time.Duration) (waits []wait) {
 
 // idleIn returns the times without an operation. The pause that a client keeps after a quick refusal is none of them.
 func (j *judge) idleIn(l load) []control.Interval {
-	return l.idle(max(j.Interval, j.OperationTimeout, OperationMax))
+	return l.idle(max(j.Interval, j.OperationTimeout, record.OperationMax))
 }
 
 // restsOf returns the idle times of one client. If the rate does not let it try each node within the bound, then the lab has used up that

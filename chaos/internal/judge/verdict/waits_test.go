@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/record"
 	"raftlab/linearizability"
 )
 
 // resting leaves one write every four seconds, at each node in turn. The bound is three seconds.
-func resting(refused int) func(*Record) {
-	return func(r *Record) {
+func resting(refused int) func(*record.Record) {
+	return func(r *record.Record) {
 		r.Interval = 4 * time.Second
 		r.Bounds.Client = 3 * time.Second
 		r.TryAll = []int{2}
@@ -27,8 +28,8 @@ func resting(refused int) func(*Record) {
 }
 
 // withoutWrites removes the writes between two seconds.
-func withoutWrites(from, to time.Duration) func(*Record) {
-	return func(r *Record) {
+func withoutWrites(from, to time.Duration) func(*record.Record) {
+	return func(r *record.Record) {
 		r.History.Operations = slices.DeleteFunc(r.History.Operations, func(op operation) bool {
 			return op.Kind == linearizability.Put && from*time.Second <= op.Call && op.Call < to*time.Second
 		})

@@ -63,7 +63,7 @@ func (j *judge) slowStatus() string {
 
 // raisedBound warns if the store has raised its own bound with an election that the default still allows.
 func (j *judge) raisedBound() string {
-	usual := Bounds{}.Or(0, harness.Pace{}).Leader
+	usual := record.Bounds{}.Or(0, harness.Pace{}).Leader
 	if !j.hasMeasuredBound() || j.Bounds.Leader < usual+time.Second || j.Election > usual {
 		return ""
 	}
@@ -98,7 +98,7 @@ func (p *progress) electionStorm() string {
 func (p *progress) hadFastClock(at time.Duration) bool {
 	return slices.ContainsFunc(p.Faults, func(f fault.Record) bool {
 		own := sets.Filter(p.timeline().Effects, func(e record.Effect) bool { return e.Number == f.Number })
-		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(own), liveness.FastClocks)
+		return f.From <= at && at <= f.To && slices.Contains(record.Needed(own), liveness.FastClocks)
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/loadgen"
@@ -108,10 +108,10 @@ func (r Run) Availability() []Availability {
 }
 
 // WholeRun summarizes the load from the first successful operation to the end. If no operation succeeded, the whole load is an outage.
-func WholeRun(ops []linearizability.Operation) verdict.Served {
+func WholeRun(ops []linearizability.Operation) record.Served {
 	ops = loadgen.LoadByReturn(ops)
 	if len(ops) == 0 {
-		return verdict.Served{}
+		return record.Served{}
 	}
 	from := slices.MinFunc(ops, func(a, b linearizability.Operation) int { return cmp.Compare(a.Call, b.Call) }).Call
 	if first := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Outcome == linearizability.OK }); first >= 0 {
@@ -119,7 +119,7 @@ func WholeRun(ops []linearizability.Operation) verdict.Served {
 	}
 	s := service(ops, from, endOf(ops))
 	s.Gap, s.GapFrom = liveness.OutagesOf(ops, nil).Longest()
-	return verdict.Served{Median: s.Median, P99: s.P99, LongestGap: s.Gap, GapFrom: s.GapFrom}
+	return record.Served{Median: s.Median, P99: s.P99, LongestGap: s.Gap, GapFrom: s.GapFrom}
 }
 
 func endOf(ops []linearizability.Operation) (end time.Duration) {

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 )
 
 func TestTheStoryTellsEachExcuseOnce(t *testing.T) {
 	var r Run
 	r.Verdict = verdict.Pass
 	r.Warnings = []string{"a stall in a storm"}
-	r.Excuses = []verdict.Excuse{
+	r.Excuses = []record.Excuse{
 		{Cause: "no node could lead", Quote: "no leader for 22s", Verdict: verdict.Pass},
 		{Cause: "random faults followed each other without a pause", Quote: "no write for 20s", Verdict: verdict.Pass, Warning: r.Warnings[0]},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -84,11 +85,11 @@ func (m *maker) stale() {
 func (m *maker) run(t testing.TB) Run {
 	t.Helper()
 	r := Run{Name: "20260102-030405-made-7"}
-	r.Summary = verdict.Summary{
+	r.Summary = record.Summary{
 		Verdict: verdict.Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftd", Backend: "process", Took: 12 * second,
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Nodes: []string{"n1", "n2", "n3", "n4", "n5"},
 		Addresses: map[string]string{"n1": "127.0.0.1:8001", "n3": "127.0.0.1:8003"},
-		About:     verdict.About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},
+		About:     record.About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},
 		Gaps: []control.Interval{{From: 4 * second, To: 5 * second}}, Leaderless: second, Elections: 2,
 		Faults: []fault.Record{{Text: "partition leader", HitLeader: true, Number: 1, Nodes: []string{"n1"}, Leader: "n1", Term: 2, From: 4 * second, InForce: 4100 * time.Millisecond, To: 8 * second,
 			Quorum: true, Evidence: fault.Evidence{Outcome: fault.Verified, Says: "214 packets dropped by 8 rules", Dropped: 214}}},

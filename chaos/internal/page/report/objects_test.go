@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -15,7 +16,7 @@ func TestTheReportOfARunDrawsTheStreamThatMissedAnEvent(t *testing.T) {
 	ok := func(got string) linearizability.Result {
 		return linearizability.Result{Outcome: linearizability.OK, Got: &got}
 	}
-	r := Run{Result: verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail}}, History: linearizability.History{Operations: []linearizability.Operation{
+	r := Run{Result: verdict.Result{Summary: record.Summary{Verdict: verdict.Fail}}, History: linearizability.History{Operations: []linearizability.Operation{
 		{ID: 1, Key: "w0", Kind: workload.Change, Value: `{"a":"<b>"}`, Call: 1, Return: 2, Result: ok("4")},
 		{ID: 2, Process: 1, Key: "w0", Kind: workload.Change, Value: `{"a":null}`, Call: 3, Return: 4, Result: ok("5")},
 		{ID: 3, Process: 2, Key: "w0", Kind: workload.Watch, Value: `{"after":3}`, Call: 5, Return: 6, Result: ok(`[{"position":5,"changes":{"a":null}}]`)}}}}

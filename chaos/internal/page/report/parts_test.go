@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -110,7 +110,7 @@ func TestARunWithoutASuccessfulOperationIsOneOutage(t *testing.T) {
 		op.Outcome = linearizability.Failed
 		ops = append(ops, op)
 	}
-	if got, want := WholeRun(ops), (verdict.Served{LongestGap: 5 * second, GapFrom: second}); got != want {
+	if got, want := WholeRun(ops), (record.Served{LongestGap: 5 * second, GapFrom: second}); got != want {
 		t.Errorf("the summary of the run is %+v, want %+v", got, want)
 	}
 	r := passing(t)

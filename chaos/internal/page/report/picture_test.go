@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -15,7 +16,7 @@ import (
 
 func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 	old, got := `[["r","x",[]]]`, `[["append","x",1]]`
-	r := Run{Result: verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail}}, History: linearizability.History{Operations: []linearizability.Operation{
+	r := Run{Result: verdict.Result{Summary: record.Summary{Verdict: verdict.Fail}}, History: linearizability.History{Operations: []linearizability.Operation{
 		{ID: 1, Key: "t1", Kind: workload.Txn, Value: got, Call: 1, Return: 2, Result: linearizability.Result{Outcome: linearizability.OK, Got: &got}},
 		{ID: 2, Process: 1, Key: "t1", Kind: workload.Txn, Value: `[["r","x",null]]`, Call: 3, Return: 4, Result: linearizability.Result{Outcome: linearizability.OK, Got: &old}}}}}
 	judged, err := judge.History(t.Context(), r.History, judge.Options{})

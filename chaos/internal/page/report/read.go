@@ -55,7 +55,7 @@ func ReadOpened(opened *record.Run) (Run, error) {
 
 	judged, unread := verdict.ReadResult(dir)
 	history, err := opened.History()
-	var damaged verdict.FileError
+	var damaged record.FileError
 	errors.As(unread, &damaged)
 	if damaged.Name == "run.json" && errors.Is(unread, fs.ErrNotExist) && errors.Is(err, fs.ErrNotExist) {
 		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; pass a run directory, such as runs/latest", ErrNoRun, dir)
@@ -79,7 +79,7 @@ func ReadOpened(opened *record.Run) (Run, error) {
 		r.Changed = opened.HistoryChanged(r.Digest)
 		r.doubtPass()
 	}
-	if r.Served == (verdict.Served{}) { // the run ended before the checks
+	if r.Served == (record.Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
 	}
 	if len(history.Operations) > 0 { // the figure must agree with the chart
@@ -96,7 +96,7 @@ func ReadOpened(opened *record.Run) (Run, error) {
 	r.logs = readLogs(dir)
 	r.readTimedLogs(opened)
 	if r.Verdict == verdict.Fail {
-		r.record, _ = verdict.ReadMeasurements(dir) // without it, a story only lacks the answers, the exits and the voters
+		r.record, _ = record.ReadMeasurements(dir) // without it, a story only lacks the answers, the exits and the voters
 	}
 	return r, nil
 }
@@ -135,7 +135,7 @@ func (r *Run) unfinished(dir string, unread error) {
 }
 
 // begun sets the fields that are known before the end of a run. It reports whether a lab still executes the run.
-func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bool) {
+func begun(s *record.Summary, dir string, h linearizability.Header) (running bool) {
 	lock, err := scratch.Hold(dir)
 	if err == nil {
 		lock.Release()
@@ -150,7 +150,7 @@ func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bo
 	s.Started = h.Started
 	s.Scenario = h.Meta["scenario"]
 	s.System = humanize.System(h.Meta["system"])
-	s.Backend = verdict.BackendIn(h)
+	s.Backend = record.BackendIn(h)
 	return running
 }
 
@@ -159,7 +159,7 @@ const headerBytesMax = 64 << 10
 
 // Begun returns the summary of a run that has no run.json, and whether a lab still executes the run. Begun reads only the beginning of
 // the history.
-func Begun(dir string) (s verdict.Summary, running bool, err error) {
+func Begun(dir string) (s record.Summary, running bool, err error) {
 	file, err := harness.OpenFile(dir, harness.HistoryFile)
 	if err != nil {
 		return s, false, err

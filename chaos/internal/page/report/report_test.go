@@ -61,7 +61,7 @@ func TestThePageShowsOperationsOfAnyWorkload(t *testing.T) {
 
 // testdata/run.json was written in December 2026, when the backend was called "world".
 func TestOldRunDirectoriesAreReadable(t *testing.T) {
-	s, err := verdict.ReadSummary("testdata")
+	s, err := record.ReadSummary("testdata")
 	if err != nil || s.Backend != "process" || s.Mutant() != "local-read" || len(s.Nodes) != 5 || len(s.Faults) != 3 || s.Faults[1].Name() != "crash leader" {
 		t.Errorf("an old run.json was not read correctly: error %v, summary %+v", err, s)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
@@ -39,7 +40,7 @@ type Run struct {
 	violated  time.Duration      // the time that the timeline marks; zero for none
 	logs      []logEnd
 	timedLogs map[string][]records.LogLine // only of a failed run
-	record    verdict.Record               // only of a failed run
+	record    record.Record                // only of a failed run
 	output    map[string]string            // the logs of a failed run
 	waits     map[string]string            // see records.Waits
 	traffic   traffic.Record

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -196,7 +197,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 			r.Checks[1] = verdict.Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: verdict.Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
 			r.Observed.Findings = []monitoring.Finding{{At: 5 * second, Rule: monitoring.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
 		}, `Two nodes were leaders in the same term. At 5s: n1 and n2 both lead in term 3.`},
-		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = verdict.Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
+		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = verdict.Unknown, true, &record.Halt{} }, "The lab killed all nodes"},
 		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = verdict.Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,14 +1,10 @@
 package liveness
 
 import (
-	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/fault/chain"
-	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/promise"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -61,64 +57,9 @@ func NamedBy(faults ...fault.Fault) (promises []Promise) {
 	return promises
 }
 
-// NeededDuring is Needed for faults that are in force together.
-func NeededDuring(faults ...fault.Record) []Promise {
-	var effects []record.Effect
-	for _, f := range faults {
-		effects = append(effects, record.EffectOf(f))
-	}
-	return Needed(effects)
-}
-
-// Needed returns the promises without which a store need not serve while these effects are in force together.
-func Needed(effects []record.Effect) (promises []Promise) {
-	var lost fault.Effect
-	var members []string
-	for _, e := range effects {
-		lost = lost.And(e.Lost)
-		members = sets.Union(members, e.Members())
-		if e.Fault != nil && e.Fault.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
-			promises = withNames(promises, promise.ExtrasFor(e.Fault.Fault))
-		}
-		if e.Span != nil {
-			promises = sets.Union(promises, ofSpan(*e.Span))
-		}
-	}
-	return append(ofLinks(lost.Cut, sets.Except(members, lost.Down)), promises...)
-}
-
-func ofSpan(s chain.Span) (promises []Promise) {
-	if len(s.Fast) > 0 {
-		promises = append(promises, FastClocks)
-	}
-	if len(s.BadDisks) > 0 {
-		promises = append(promises, BadDisks)
-	}
-	if len(s.Removed) > 0 {
-		promises = append(promises, RemovedNodes)
-	}
-	return promises
-}
-
 func withNames(promises []Promise, names []string) []Promise {
 	for _, name := range names {
 		promises = sets.Union(promises, []Promise{Promise(name)})
-	}
-	return promises
-}
-
-// ofLinks returns nothing if the cuts divide the running nodes into groups that hear nothing of each other.
-func ofLinks(cut []control.Link, running []string) (promises []Promise) {
-	links := fault.Effect{Cut: cut}
-	for _, l := range cut {
-		bridges := func(node string) bool { return Connects(links, l.From, node) && Connects(links, node, l.To) }
-		switch {
-		case !slices.Contains(running, l.From) || !slices.Contains(running, l.To):
-		case !slices.Contains(cut, control.Link{From: l.To, To: l.From}):
-			promises = sets.Union(promises, []Promise{AsymmetricPartitions})
-		case slices.ContainsFunc(running, bridges):
-			promises = sets.Union(promises, []Promise{PartialPartitions})
-		}
 	}
 	return promises
 }
