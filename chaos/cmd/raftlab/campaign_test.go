@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/host/programfile"
 	"raftlab/internal/testenv"
@@ -75,22 +74,6 @@ func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "sim", "--seeds", "16", "--seed", "1", "--parallel", "1", "--kubernetes", "image")
 	if ran.code != verdict.ExitFail || !strings.Contains(ran.stdout, "7 parts without a result") {
 		t.Errorf("exit code %d, want %d and 7 parts without a result:\n%s%s", ran.code, verdict.ExitFail, ran.stdout, ran.stderr)
-	}
-}
-
-func TestACampaignRefusesFlagsThatReplaceItsScenarioOrSeeds(t *testing.T) {
-	for flags, want := range map[string]string{
-		"--faults partition": "--faults is not allowed after --", "--schedule x.txt": "--schedule is not allowed", "--seed 5": "--seed is not allowed",
-		"--count 3": "--count is not allowed", "--dry-run": "--dry-run is not allowed", "--nodes 3 kill-all": `"kill-all" is not allowed after --`, "--nodes 3": "",
-	} {
-		c := campaignOptions{Campaign: campaign.Campaign{Runs: 2, First: 7, Parallel: 1}, scenarios: []string{"kill-leader"}, runFlags: strings.Fields(flags)}
-		requests, _, err := c.requests()
-		if want != "" && (exitFor(err).code != verdict.ExitUsage || !strings.Contains(err.Error(), want)) {
-			t.Errorf("raftlab campaign run kill-leader -- %s: got the error %v, want %q", flags, err, want)
-		}
-		if want == "" && (err != nil || *requests[1].TrySeed != 8 || requests[1].Plan.Nodes != 3) {
-			t.Errorf("raftlab campaign run kill-leader -- %s: got %+v, %v; want seed 8 and 3 nodes", flags, requests, err)
-		}
 	}
 }
 

@@ -45,7 +45,10 @@ func TestCheckGivesEachRunOfAFolderItsVerdict(t *testing.T) {
 	each, _ := filepath.Glob(filepath.Join(runs, "*"))
 	for _, paths := range [][]string{{runs}, each} {
 		got := invoke(t, nil, append([]string{"check", "--json"}, paths...)...)
-		var all checkedSeveral
+		var all struct {
+			Histories []struct{ Verdict chaos.Verdict }
+			LeftOut   []string `json:"left_out"`
+		}
 		err := json.Unmarshal([]byte(got.stdout), &all)
 		isRight := len(all.Histories) == 2 && all.Histories[0].Verdict == chaos.Fail && all.Histories[1].Verdict == chaos.Pass
 		if err != nil || got.code != verdict.ExitFail || !isRight || len(all.LeftOut) != 1 {

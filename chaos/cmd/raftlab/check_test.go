@@ -17,7 +17,6 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/mutants"
-	"raftlab/harness/systems/program"
 	"raftlab/internal/testenv"
 )
 
@@ -251,22 +250,5 @@ func TestExportingAnIncompleteHistoryReportsAnError(t *testing.T) {
 				t.Errorf("exit code %d, stderr %q; want exit code %d, stderr with %q, and operations on stdout; stdout has %d bytes", got.code, got.stderr, c.code, c.says, len(got.stdout))
 			}
 		})
-	}
-}
-
-func TestAClientIsNotApprovedIfLostAnswersCouldNotBeTested(t *testing.T) {
-	const untested = "the proxy did not find the request"
-	for _, row := range []struct {
-		claim program.Claim
-		code  int
-	}{
-		{program.Claim{Text: "reports unknown if there is no answer in time", Required: true}, verdict.ExitPass},
-		{program.Claim{Text: "reports errors of the server", Untested: untested}, verdict.ExitPass},
-		{program.Claim{Text: "reports unknown if there is no answer in time", Untested: untested, Required: true}, verdict.ExitUnknown},
-		{program.Claim{Text: "deletes a key", Wrong: "the outcome was failed"}, verdict.ExitFail},
-	} {
-		if got := exitFor(printClaims(t.Output(), []program.Claim{row.claim})); got.code != row.code {
-			t.Errorf("the exit code for %+v is %d (%v), want %d", row.claim, got.code, got.err, row.code)
-		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/saved"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
@@ -128,7 +129,7 @@ func TestCleanRefusesARunThatDoesNotExist(t *testing.T) {
 		}
 	}
 	for _, link := range []string{filepath.Join(out, "latest"), filepath.Join(out, "latest") + "/"} {
-		if id, _ := runID(out, link); id != harness.RunID(dir) {
+		if id, _ := saved.RunID(out, link); id != harness.RunID(dir) {
 			t.Errorf("the link %s has the id %s, want the id of its run: %s", link, id, harness.RunID(dir))
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/commands/cli"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
@@ -322,7 +323,7 @@ func testInterrupt(t *testing.T, interrupt syscall.Signal) {
 		}
 	}
 	interrupted := time.Now()
-	for time.Since(interrupted) < secondInterruptAfter/4 { // the command timeout(1) sends SIGINT twice; raftlab must treat both signals as one interrupt
+	for time.Since(interrupted) < cli.SecondInterruptAfter/4 { // the command timeout(1) sends SIGINT twice; raftlab must treat both signals as one interrupt
 		if err := cmd.Process.Signal(interrupt); errors.Is(err, os.ErrProcessDone) {
 			break
 		} else if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/console"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -118,10 +119,10 @@ func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
 				fmt.Fprintf(&said, "identity: %s\n", s.Identity())
 			}
 			fmt.Fprint(&said, digestsOf(t, result.Dir, "report.html", "junit.xml"))
-			newConsole(&said).result(result.Verdict, result.Reason)
-			printRemarks(&said, result.Warnings)
+			console.New(&said).Result(result.Verdict, result.Reason)
+			console.PrintRemarks(&said, result.Warnings)
 			if result.Verdict == verdict.Fail {
-				printStory(&said, result, symptoms)
+				console.PrintStory(&said, result, symptoms)
 			}
 			expectGolden(t, "runs/"+name, strings.ReplaceAll(said.String(), result.Dir, "DIR"))
 		})

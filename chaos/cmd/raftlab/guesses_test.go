@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/console"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 )
@@ -76,9 +77,10 @@ func TestKillMeansCrashInAFlag(t *testing.T) {
 }
 
 func TestTheScheduleInTheHelpOfRunIsValid(t *testing.T) {
-	_, text, _ := strings.Cut(shortHelps["raftlab run"].after, "\n")
+	_, text, _ := strings.Cut(outputOf(t, "run", "--help"), "help schedule):\n")
+	text, _, _ = strings.Cut(text, "\n\n")
 	s, err := schedule.ParseSchedule(strings.NewReader(text))
-	if err != nil || len(s.Events) != 2 || !strings.Contains(outputOf(t, "run", "--help"), text) {
+	if err != nil || len(s.Events) != 2 {
 		t.Errorf("got the schedule %v: %v", s, err)
 	}
 }
@@ -86,7 +88,7 @@ func TestTheScheduleInTheHelpOfRunIsValid(t *testing.T) {
 func TestHelpAndListExplainSchedules(t *testing.T) {
 	for _, typed := range []string{"help schedule", "help schedules", "list schedule"} {
 		got := outputOf(t, strings.Fields(typed)...)
-		if got != plainText(harness.ScheduleManual) {
+		if got != console.PlainText(harness.ScheduleManual) {
 			t.Errorf("raftlab %s prints\n%.300s", typed, got)
 		}
 	}

@@ -13,9 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/commands/console"
+	"raftlab/chaos/internal/commands/help"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/sets"
 )
 
 func outputOf(t *testing.T, args ...string) string {
@@ -79,21 +82,11 @@ func TestEachExampleUsesFlagsThatItsCommandHas(t *testing.T) {
 func TestNoHelpTopicPrintsMarkdown(t *testing.T) {
 	t.Parallel()
 	markdown := regexp.MustCompile("(?m)^#.*|^\\|.*|.*(```|\\]\\(|\\*\\*|<!--).*")
-	for _, topic := range topics() {
+	for _, topic := range sets.Filter(command(io.Discard, io.Discard).Commands(), (*cobra.Command).IsAdditionalHelpTopicCommand) {
 		line := markdown.FindString(outputOf(t, "help", topic.Name()))
 		if line != "" {
 			t.Errorf("raftlab help %s prints: %s", topic.Name(), line)
 		}
-	}
-}
-
-func TestAPageKeepsItsTextAndItsCodeOnATerminal(t *testing.T) {
-	const page = "## Title\n\nSee **the**\n[guide](guide.md#top).\n\n- one\n- two\n\n```sh\n# [a](b) **c**\n```\n\n" +
-		"| line | meaning |\n|---|---|\n| `db\\*` | a pattern |\n"
-	const want = "TITLE\n\nSee the guide.\n\n- one\n- two\n\n    # [a](b) **c**\n\nLINE   MEANING\ndb*    a pattern\n"
-	got := plainText(page)
-	if got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
 
@@ -221,12 +214,12 @@ func TestWhatTheShortHelpOmitsIsInTheWholeHelpTheCompletionAndTheManPages(t *tes
 }
 
 func TestTheHelpBeginsWithExamplesAndListsEachCommandOnce(t *testing.T) {
-	help := helpOf(t)
-	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  run .*\n  init .*\n  hunt .*Inspect results:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
-		t.Errorf("want examples, and then the groups, with run, init and hunt first:\n%s", help)
+	text := helpOf(t)
+	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  run .*\n  init .*\n  hunt .*Inspect results:.*Tools:\n  campaign .*\n  bugs `).MatchString(text) {
+		t.Errorf("want examples, and then the groups, with run, init and hunt first:\n%s", text)
 	}
-	for _, name := range commandNames(command(io.Discard, io.Discard)) {
-		if n := strings.Count(help, "\n  "+name+" "); n != 1 {
+	for _, name := range help.CommandNames(command(io.Discard, io.Discard)) {
+		if n := strings.Count(text, "\n  "+name+" "); n != 1 {
 			t.Errorf("the help lists %s %d times", name, n)
 		}
 	}
@@ -250,7 +243,7 @@ func TestTheHelpOfRunBeginsWithTheCommonFlagsAndHasAllOthers(t *testing.T) {
 }
 
 func TestTheHelpFitsIntoAHundredColumns(t *testing.T) {
-	for _, name := range append(commandNames(command(io.Discard, io.Discard)), "", "campaign run") {
+	for _, name := range append(help.CommandNames(command(io.Discard, io.Discard)), "", "campaign run") {
 		for line := range strings.Lines(helpOf(t, strings.Fields(name)...)) {
 			if n := utf8.RuneCountInString(line) - 1; n > humanize.LineMax && !strings.HasPrefix(line, "  raftlab ") { // a command stays whole
 				t.Errorf("raftlab help %s has a line of %d columns: %s", name, n, line)
@@ -264,7 +257,7 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := outputOf(t, "help", "client"); got != plainText(string(page)) {
+	if got := outputOf(t, "help", "client"); got != console.PlainText(string(page)) {
 		t.Errorf("raftlab help client does not print client.md, but\n%.300s", got)
 	}
 }
@@ -293,11 +286,11 @@ func TestTheHelpNamesTheManualOnlyIfItIsInstalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	program, page := filepath.Join(prefix, "bin", "raftlab"), filepath.Join(prefix, "share", "doc", "raftlab", "README.md")
-	without := manualOf(program)
+	without := help.ManualOf(program)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(page), 0o700), os.WriteFile(page, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if with := manualOf(program); without != "" || with != page {
+	if with := help.ManualOf(program); without != "" || with != page {
 		t.Errorf("the manual is %q before its installation and %q after it, want none and %s", without, with, page)
 	}
 }

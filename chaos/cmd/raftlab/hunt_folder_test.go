@@ -1,36 +1,20 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/saved"
 	"raftlab/chaos/internal/e2e"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/testenv"
 )
 
 const twoServices = "services: {api: {image: x}, db: {image: x}}\n"
-
-// enterFiles makes a working directory with these files. A script stands in for docker compose, and there is no engine.
-func enterFiles(t *testing.T, files map[string]string) {
-	t.Helper()
-	programs := t.TempDir()
-	err := os.WriteFile(filepath.Join(programs, "docker"), []byte("#!/bin/sh\necho 'services: {api: {}, db: {}}'\n"), 0o700)
-	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
-	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(programs, "no-engine"))
-
-	t.Chdir(t.TempDir())
-	for name, text := range files {
-		err = errors.Join(err, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // typed executes a command line in the working directory.
 func typed(line string) invoked {
@@ -40,7 +24,7 @@ func typed(line string) invoked {
 }
 
 func TestTheFolderOfAHuntMeansTheSameAsTheFlagSystem(t *testing.T) {
-	enterFiles(t, map[string]string{
+	clitest.EnterFiles(t, map[string]string{
 		"compose.yaml":      twoServices + "x-raftlab: {for: 71s, variants: {long: {for: 72s}}}",
 		"etcd/compose.yaml": twoServices + "x-raftlab: {for: 73s}", // a folder with the name of a system
 	})
@@ -54,7 +38,7 @@ func TestTheFolderOfAHuntMeansTheSameAsTheFlagSystem(t *testing.T) {
 }
 
 func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
-	enterFiles(t, map[string]string{"compose.yaml": twoServices, "a:b/compose.yaml": twoServices, "empty/notes.txt": ""})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": twoServices, "a:b/compose.yaml": twoServices, "empty/notes.txt": ""})
 	for args, want := range map[string]string{
 		"shop":              `no such directory "shop"`,
 		"etcd":              "use --system etcd",
@@ -86,7 +70,7 @@ func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 		"the clone":     {files: map[string]string{"compose.yaml": twoServices, "go.mod": "module raftlab\n"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			enterFiles(t, c.files)
+			clitest.EnterFiles(t, c.files)
 			got := typed(hunt + c.flags)
 			first, _, _ := strings.Cut(got.stdout, "\n")
 			warned := strings.HasPrefix(first, "# This hunt tests raftd")
@@ -98,7 +82,7 @@ func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 }
 
 func TestTheErrorForAFolderNamesItsComposeFilesWithOtherNames(t *testing.T) {
-	enterFiles(t, map[string]string{"docker-compose.local.yml": twoServices, "stack.yaml": twoServices, ".travis.yml": "services: [redis]"})
+	clitest.EnterFiles(t, map[string]string{"docker-compose.local.yml": twoServices, "stack.yaml": twoServices, ".travis.yml": "services: [redis]"})
 	for line, advice := range map[string]string{
 		"hunt .": "-f FILE", "hunt --system .": "-f FILE", "run --system .:variant": "-f FILE", "init": "-f FILE",
 	} {
@@ -116,7 +100,7 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 		{"backend: auto", "--system .", ""},
 		{"backend: virtual, date: 2027-01-31", "--system . --backend auto", " --backend auto"},
 	} {
-		enterFiles(t, map[string]string{"compose.yaml": twoServices + "x-raftlab: {" + c.fields + "}"})
+		clitest.EnterFiles(t, map[string]string{"compose.yaml": twoServices + "x-raftlab: {" + c.fields + "}"})
 		got := typed("run no-faults --dry-run --seed 1 " + c.flags)
 		_, command, _ := strings.Cut(got.stdout, " run no-faults")
 		command, _, _ = strings.Cut(command, "\n")
@@ -129,7 +113,7 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 
 func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 	const line = "# This run tests raftd, the lab's own store. For the compose project here, use: raftlab run .\n"
-	enterFiles(t, map[string]string{"compose.yaml": twoServices})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": twoServices})
 	for flags, warns := range map[string]bool{
 		"--backend process": true, "--backend process --system raftd": false, "--system .": false, "-f compose.yaml": false,
 	} {
@@ -141,7 +125,7 @@ func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 }
 
 func TestAnErrorNamesTheFieldOnlyIfTheValueComesFromIt(t *testing.T) {
-	enterFiles(t, map[string]string{
+	clitest.EnterFiles(t, map[string]string{
 		"compose.yaml":          twoServices + "x-raftlab:\n  for: 1s\n  variants:\n    v: {start-within: soon}\n",
 		"compose.override.yaml": "x-raftlab: {start-within: 2h}",
 	})
@@ -164,7 +148,7 @@ func TestAnErrorNamesTheFieldOnlyIfTheValueComesFromIt(t *testing.T) {
 
 func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
 	const advice = " can't be used with a compose project; use auto, which runs it in containers, or virtual\n"
-	enterFiles(t, map[string]string{"compose.yaml": twoServices})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": twoServices})
 	for _, command := range []string{"run --system .", "run -f compose.yaml", "hunt ."} {
 		for _, backend := range []string{"docker", "process", "kubernetes", "compose", "podman"} {
 			got := typed(command + " --dry-run --backend " + backend)
@@ -176,17 +160,17 @@ func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
 }
 
 func TestAHuntGoesOnIfAnArchiveHasMadeAFolderOfItsLink(t *testing.T) {
-	h := huntOptions{out: t.TempDir()}
-	latest := filepath.Join(h.out, "latest-hunt")
+	out := t.TempDir()
+	latest := filepath.Join(out, "latest-hunt")
 	if err := os.Mkdir(latest, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	e2e.WriteFiles(t, latest, map[string]string{"hunt.json": "{}"})
 
-	dir, err := h.makeDir(time.Now())
+	dir, err := saved.CreateHunt(out, 0, time.Now())
 	target, _ := os.Readlink(latest)
-	if err != nil || target != filepath.Base(dir) || len(h.earlierHunts()) != 1 {
-		t.Errorf("the error is %v, the link leads to %q, and the earlier hunts are %q", err, target, h.earlierHunts())
+	if err != nil || target != filepath.Base(dir) || len(saved.EarlierHunts(out)) != 1 {
+		t.Errorf("the error is %v, the link leads to %q, and the earlier hunts are %q", err, target, saved.EarlierHunts(out))
 	}
 }
 
@@ -215,7 +199,7 @@ func TestAFolderDoesNotHideTheScenarioWithItsName(t *testing.T) {
 }
 
 func TestTheCommandLineCanTakeBackAPromiseOfTheProject(t *testing.T) {
-	enterFiles(t, map[string]string{"compose.yaml": twoServices + "\nx-raftlab: {promised: bad-disks}"})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": twoServices + "\nx-raftlab: {promised: bad-disks}"})
 
 	for flags, want := range map[string]int{"": verdict.ExitUsage, "--promised none": verdict.ExitPass} {
 		ran := typed("run . no-faults --dry-run --not-promised bad-disks " + flags)

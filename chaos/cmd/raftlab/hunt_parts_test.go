@@ -21,7 +21,7 @@ func huntInPods(t *testing.T, job, pods string, findings []*summary.Finding, fla
 	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
-	packed, err := summary.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]summary.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(packedMax)
+	packed, err := summary.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]summary.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(campaign.HuntBytesMax)
 	script := "#!/bin/sh\ncd " + dir + "\ncase \"$*\" in\n*\" create \"*) printf job;;\n*\"get job\"*) " + job + ";;\n*\"get pods\"*) " + pods + ";;\nesac\n"
 	if err = errors.Join(err, campaign.Result{Failed: len(findings), Hunt: packed}.Write(filepath.Join(dir, "part")), programfile.Write(filepath.Join(dir, "kubectl"), script)); err != nil {
 		t.Fatal(err)

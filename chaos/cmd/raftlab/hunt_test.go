@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/commands/huntcmd"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/host/programfile"
@@ -87,7 +88,7 @@ func TestAHuntTakesTheFieldsOfItsOwnFlagsOrRefusesThem(t *testing.T) {
 		"faults": {"pause", "# faults: pause\n"}, "for": {"77s", "# for: 1m17s\n"}, "seed": {"77", "\nseed 77\n"}, "out": {"/dev/null", "not a directory"},
 		"count": {"2", "no effect"}, "parallel": {"2", "no effect"}, "until-fail": {"true", "no effect"}, "dry-run": {"true", "no effect"},
 	}
-	new(huntOptions).register().VisitAll(func(flag *pflag.Flag) {
+	huntcmd.OwnFlags().VisitAll(func(flag *pflag.Flag) {
 		if launch.NewFlags().Set.Lookup(flag.Name) == nil { // then it is no field
 			return
 		}

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/initcmd"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 )
 
 func TestInitWritesTheFieldHTTPAndNoProgram(t *testing.T) {
-	enterFiles(t, map[string]string{"compose.yaml": exampleCluster, "Dockerfile": "FROM scratch"})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM scratch"})
 	got := typed("init")
 
 	files, _ := os.ReadDir(".")
@@ -25,7 +27,7 @@ func TestInitWritesTheFieldHTTPAndNoProgram(t *testing.T) {
 func TestInitWithALanguageMovesTheRequestsOfTheFieldHTTPIntoAClient(t *testing.T) {
 	for language, file := range map[string]string{"python": "raftlab-client.py", "go": "raftlab-client.go"} {
 		t.Run(language, func(t *testing.T) {
-			enterFiles(t, map[string]string{"compose.yaml": exampleCluster, "Dockerfile": "FROM scratch"})
+			clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM scratch"})
 			typed("init")
 			got := typed("init --language " + language)
 

@@ -1,14 +1,13 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/initcmd"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/harness/systems/program"
-	"raftlab/linearizability"
 )
 
 func TestInitTakesTheGoPackageFromTheDockerfile(t *testing.T) {
@@ -24,8 +23,8 @@ func TestInitTakesTheGoPackageFromTheDockerfile(t *testing.T) {
 		"COPY . .\n# RUN go build ./cmd/server\nRUN echo go build ./cmd/server":                               "",
 	} {
 		const main = "package main\n"
-		enterFiles(t, map[string]string{
-			"compose.yaml": exampleCluster, "Dockerfile": "FROM golang\n" + steps, "go.mod": "module example.com/kv\n",
+		clitest.EnterFiles(t, map[string]string{
+			"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM golang\n" + steps, "go.mod": "module example.com/kv\n",
 			"main.go": main, "cmd/bench/main.go": main, "cmd/server/main.go": main,
 		})
 		got := typed("init --write-only")
@@ -40,12 +39,12 @@ func TestInitTakesTheGoPackageFromTheDockerfile(t *testing.T) {
 }
 
 func TestWithoutAComposeFileInitShowsAnExampleAndTheFilesOfSubfolders(t *testing.T) {
-	enterFiles(t, map[string]string{
+	clitest.EnterFiles(t, map[string]string{
 		"deploy/three.yml": twoServices, "ops/docker/compose.yaml": twoServices, "vendor/x/compose.yaml": twoServices,
 		"deploy/prometheus.yml": "global: {}",
 	})
 	got := typed("init")
-	for _, want := range []string{exampleCluster, "raftlab init -f deploy/three.yml\n", "raftlab init -f ops/docker/compose.yaml\n"} {
+	for _, want := range []string{initcmd.ExampleCluster, "raftlab init -f deploy/three.yml\n", "raftlab init -f ops/docker/compose.yaml\n"} {
 		if got.code != verdict.ExitUsage || !strings.Contains(got.stdout, want) || strings.Count(got.stdout, " -f ") != 2 {
 			t.Errorf("got %+v, want two files, and %q", got, want)
 		}
@@ -54,33 +53,16 @@ func TestWithoutAComposeFileInitShowsAnExampleAndTheFilesOfSubfolders(t *testing
 
 func TestATestOfEqualNodesAsAnApplicationPointsToInit(t *testing.T) {
 	for project, points := range map[string]bool{
-		exampleCluster: true,
-		exampleCluster + "x-raftlab: {load: {n1: [/buy]}}": false,
+		initcmd.ExampleCluster: true,
+		initcmd.ExampleCluster + "x-raftlab: {load: {n1: [/buy]}}": false,
 		twoServices: false,
 	} {
-		enterFiles(t, map[string]string{"compose.yaml": project, "Dockerfile": "FROM scratch"})
+		clitest.EnterFiles(t, map[string]string{"compose.yaml": project, "Dockerfile": "FROM scratch"})
 		for _, line := range []string{"hunt .", "hunt -f compose.yaml", "run no-faults --system ."} {
 			got := typed(line + " --dry-run")
 			if got.code != verdict.ExitPass || strings.Contains(got.stdout, "first run: raftlab init .") != points {
 				t.Errorf("%s in\n%s\ngot %+v, want a pointer to init: %t", line, project, got, points)
 			}
-		}
-	}
-}
-
-func TestInitWritesTheFunctionsOfAStoreWithoutCas(t *testing.T) {
-	for before, after := range map[string]string{
-		"x-raftlab:\n  # mine\n  client: c\n":            "x-raftlab:\n  # mine\n  functions: get,put,delete\n  client: c\n",
-		"x-raftlab: # a\r\n    client: c\r\nname: a\r\n": "x-raftlab: # a\r\n    functions: get,put,delete\r\n    client: c\r\nname: a\r\n",
-		"x-raftlab: {client: c}\n":                       "x-raftlab: {client: c}\n",
-	} {
-		enterFiles(t, map[string]string{"compose.yaml": before})
-		tried := trial{file: "compose.yaml", say: func(string) {}}
-		err := tried.dropMissingFunctions([]program.Claim{{}, {Lacks: linearizability.CAS}})
-
-		text, _ := os.ReadFile("compose.yaml")
-		if string(text) != after || err == nil || errors.Is(err, errCorrected) != (before != after) {
-			t.Errorf("got %q and the error %v, want %q", text, err, after)
 		}
 	}
 }
@@ -92,7 +74,7 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 		`var s = grpc.NewServer()`:                                 "grpc.NewClient(",
 		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "\n  http:",
 	} {
-		enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
+		clitest.EnterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
 			"cmd/kv/main.go": `package main; import "example.com/kv/api"`, "cmd/ui/main.go": `package main; var h = mux.Handle("/")`})
 		var said strings.Builder
 		code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
@@ -111,8 +93,8 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 }
 
 func TestCommandsGetAFileOfTheirOwnBesideAnotherComposeFile(t *testing.T) {
-	for flags, name := range map[string]string{"": ownComposeFile, " -f nodes.yml": "nodes.yml"} {
-		enterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n", "compose.yaml": twoServices})
+	for flags, name := range map[string]string{"": "raftlab.compose.yml", " -f nodes.yml": "nodes.yml"} {
+		clitest.EnterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n", "compose.yaml": twoServices})
 		got := typed("init --command ." + flags)
 		written, _ := os.ReadFile(name)
 		if got.code != verdict.ExitPass || !strings.Contains(string(written), "x-raftlab") || !strings.Contains(got.stdout, "init ./"+name) {
@@ -130,7 +112,7 @@ func TestCommandsGetAFileOfTheirOwnBesideAnotherComposeFile(t *testing.T) {
 }
 
 func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
-	enterFiles(t, map[string]string{"kv/go.mod": "module kv\n", "kv/main.go": "package main\n", "loose/main.go": "package main\n"})
+	clitest.EnterFiles(t, map[string]string{"kv/go.mod": "module kv\n", "kv/main.go": "package main\n", "loose/main.go": "package main\n"})
 	for flags, want := range map[string]string{
 		"--command /kv":                  "must be relative",
 		"--command=-race":                "go run's flags",
@@ -150,7 +132,7 @@ func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
 }
 
 func TestTheComposeFileOfCommandsNamesADockerfileThatExists(t *testing.T) {
-	enterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n"})
+	clitest.EnterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n"})
 	got := typed("init --write-only --command .")
 
 	text, _ := os.ReadFile("docker-compose.yml")
@@ -163,7 +145,7 @@ func TestTheComposeFileOfCommandsNamesADockerfileThatExists(t *testing.T) {
 
 func TestInitKeepsAnEditedDockerfile(t *testing.T) {
 	const edited = "FROM debian\n"
-	enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "cmd/kv/main.go": "package main", "raftlab.Dockerfile": edited})
+	clitest.EnterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "cmd/kv/main.go": "package main", "raftlab.Dockerfile": edited})
 	var said strings.Builder
 	code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 

@@ -8,13 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/testenv"
 )
@@ -102,24 +99,6 @@ func TestInitSaysWhyItCannotPrepareAFolder(t *testing.T) {
 	}
 }
 
-func TestInitStartsNoRunWithAClientThatReportsWrongOutcomes(t *testing.T) {
-	for name, c := range map[string]struct {
-		claim program.Claim
-		ends  bool
-		want  string
-	}{
-		"a wrong outcome":          {program.Claim{Text: "reports unknown", Wrong: "it reported failed", Required: true}, true, "found: it reported failed"},
-		"a test that was not done": {program.Claim{Text: "reports unknown", Untested: "the connection is encrypted", Required: true}, false, "the connection is encrypted"},
-		"an honest client":         {program.Claim{Text: "reports unknown", Required: true}, false, "1 test passed against n1"},
-	} {
-		var said strings.Builder
-		err := trial{say: func(line string) { said.WriteString(line + "\n") }}.report("n1", []program.Claim{c.claim})
-		if (err != nil) != c.ends || !strings.Contains(said.String(), c.want) {
-			t.Errorf("%s: report returned %v, want an error: %v; it printed %q, want %q", name, err, c.ends, said.String(), c.want)
-		}
-	}
-}
-
 func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 	testenv.Long(t)
 	dir, file := userFolder(t)
@@ -139,37 +118,6 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 	flags.System = "empty"
 	if _, err := flags.Plan(); err == nil || !strings.Contains(err.Error(), "empty has no compose file, such as compose.yaml") {
 		t.Errorf("Plan returned %v for an empty folder, want an error that names the missing file", err)
-	}
-}
-
-func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
-	forming := program.NotReady{Cause: errors.New("no node works"), Answer: "CLUSTERDOWN"}
-	broken := errors.New("the client has no function put")
-
-	for name, c := range map[string]struct {
-		formsIn    time.Duration
-		then, want error
-		lines      int
-	}{
-		"an election":                    {2 * time.Second, nil, nil, 0},
-		"a cluster that is formed soon":  {10 * time.Second, nil, nil, 1},
-		"a client that cannot work":      {10 * time.Second, broken, broken, 1},
-		"a cluster that is never formed": {time.Hour, nil, forming, 3},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var said strings.Builder
-			formed := time.Now().Add(c.formsIn)
-			err := trial{say: func(line string) { said.WriteString(line) }}.await(t.Context(), time.Minute, func() error {
-				if time.Now().Before(formed) {
-					return forming
-				}
-				return c.then
-			})
-
-			if err != c.want || strings.Count(said.String(), "CLUSTERDOWN") != c.lines {
-				t.Errorf("%s: await returned %v, want %v; it said %q, want %d lines with the reason", name, err, c.want, &said, c.lines)
-			}
-		})
 	}
 }
 

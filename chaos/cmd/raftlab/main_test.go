@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/commands/simcmd"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/observe/overload"
@@ -25,7 +26,7 @@ import (
 var lab string
 
 func TestMain(m *testing.M) {
-	isCurrent = true
+	simcmd.IsCurrent = true
 
 	// A hunt inside a test starts this program for each run, which must not execute all tests again.
 	if filepath.Base(os.Args[0]) == "raftlab" || len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "execute-") {

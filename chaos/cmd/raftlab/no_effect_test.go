@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/initcmd"
 	"raftlab/chaos/internal/judge/verdict"
 )
 
 func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
-	enterFiles(t, map[string]string{"compose.yaml": exampleCluster + "x-raftlab: {client: cat}", "Dockerfile": "FROM scratch"})
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster + "x-raftlab: {client: cat}", "Dockerfile": "FROM scratch"})
 	const dry = "run no-faults --dry-run "
 	for line, want := range map[string]string{
 		dry + "--backend virtual --node-env A=1 --node-env A=2": "two values for A",

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/launch"
 	"raftlab/internal/testenv"
 )
 
@@ -76,22 +75,5 @@ func TestAScheduleThatTheSystemCannotExecuteIsRefusedBeforeItStarts(t *testing.T
 	got := invoke(t, nil, "run", "--schedule", file, "--system", "etcd", "--backend", "process", "--binary", os.Args[0], "--out", filepath.Join(dir, "runs"))
 	if _, err := os.Stat(filepath.Join(dir, "runs")); err == nil || got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "etcd has no clock that the lab can change") {
 		t.Errorf("exit code %d, want %d and an error before the run starts:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
-	}
-}
-
-// The command of a run omits a flag if the user selects the first value in the form.
-func TestTheFirstValueOfEachFieldInTheFormIsTheDefaultOfItsFlag(t *testing.T) {
-	starter, err := newStarter("runs")
-	if err != nil {
-		t.Fatal(err)
-	}
-	flags := launch.NewFlags().Set
-	for _, o := range starter.Options {
-		if o.Flag == "" {
-			continue
-		}
-		if f := flags.Lookup(strings.TrimPrefix(o.Flag, "--")); f == nil || f.DefValue != o.Values[0] {
-			t.Errorf("the field %s has the first value %q, want the default of the flag: %+v", o.Name, o.Values[0], f)
-		}
 	}
 }

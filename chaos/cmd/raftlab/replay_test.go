@@ -1,23 +1,16 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/commands/saved"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/overlay"
 )
@@ -82,7 +75,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(hunted, "hunt.json"), []byte(`{"verdict": "PASS"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	unfinished, err := (&huntOptions{out: t.TempDir()}).makeDir(time.Now())
+	unfinished, err := saved.CreateHunt(t.TempDir(), 0, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,83 +97,5 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 		if got := call(t, strings.Fields(c.args)...); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, c.want) {
 			t.Errorf("%s: exit %d, %q; want %q", c.args, got.code, got.stderr, c.want)
 		}
-	}
-}
-
-func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
-	first := parsed(t, "default", "--leader-within", "1m", "--backend", "process", "--binary", "/usr/bin/false")
-	about, err := json.Marshal(map[string]any{"options": first.Settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	for name, text := range map[string]string{"run.json": string(about), "check.json": "{}", chaos.ExecutedFile: "seed 1\nat 1s crash n1 for 1s\nend 3s\n"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f, err := readFormer(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	replay, err := launch.Resolve(f.request(filepath.Join(dir, chaos.ExecutedFile), 3, 1, "runs"))
-	if err != nil {
-		t.Fatalf("the settings of the replay are refused: %v", err)
-	}
-	if again := replay.Command(); !strings.Contains(again, "--leader-within 1m0s") {
-		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
-	}
-}
-
-func TestAStoredRunSelectsNoRunningContainersByItself(t *testing.T) {
-	t.Parallel()
-	for given, want := range map[string]string{"": "pass --project shop", "other": "pass --project shop", "shop": ""} {
-		flags := replayCommand(io.Discard).Flags()
-		if err := flags.Set("project", given); err != nil {
-			t.Fatal(err)
-		}
-
-		f := former{settings: launch.Settings{Project: "shop"}}
-		_, _, err := f.takeAgain(flags)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("with --project %q, the error is %v, want %q", given, err, want)
-		}
-	}
-}
-
-func TestAReplayShowsWhatItsTryWaitsFor(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var said strings.Builder
-		report, done := showWaits(&said, waitsGap)
-		fmt.Fprint(report, "healed #1\nstill waiting for db, at most 30s\n")
-		time.Sleep(waitsGap + time.Second) // in the bubble
-		done()
-
-		if want := "   10s  still waiting for db, at most 30s\n"; said.String() != want {
-			t.Errorf("the replay has printed %q, want %q", said.String(), want)
-		}
-	})
-}
-
-func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "shrunk.txt")
-	if err := os.WriteFile(file, []byte("earlier"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s, err := schedule.ParseSchedule(strings.NewReader(brief))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, interrupt := context.WithCancel(t.Context())
-	interrupt()
-	var said strings.Builder
-	err = shrink(ctx, &said, former{dir: dir, failure: failure.Failure{{Check: chaos.Check{Name: "linearizable"}}}, schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, shrinkOptions{tries: 1, rate: 1, out: dir})
-	if text, unread := os.ReadFile(file); exitFor(err).code != verdict.ExitInterrupted || string(text) != "earlier" {
-		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, verdict.ExitInterrupted, text, unread)
-	}
-	if strings.Contains(said.String(), "no smaller schedule") {
-		t.Errorf("shrink was interrupted before it tried a smaller schedule, but printed\n%s", said.String())
 	}
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"raftlab/chaos/internal/commands/checkcmd"
 )
 
 func TestReportFollowsEachAdviceOfCheck(t *testing.T) {
-	report := reportCommand(nil).Flags()
-	checkCommand(nil).Flags().VisitAll(func(f *pflag.Flag) {
+	report := checkcmd.ReportCommand(nil).Flags()
+	checkcmd.Command(nil).Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Name != "json" && report.Lookup(f.Name) == nil {
 			t.Errorf("report has no --%s", f.Name)
 		}

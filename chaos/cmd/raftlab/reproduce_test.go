@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/bugscmd"
+	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/testenv"
 )
@@ -25,8 +27,8 @@ func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
 	} {
 		dir := findingWith(t, fmt.Sprintf("os.Exit(%d)", ended))
 		var stdout bytes.Buffer
-		err := reproduce(&stdout, dir, 2)
-		if exitFor(err).code != want.code || !strings.Contains(stdout.String(), want.said) {
+		err := bugscmd.Reproduce(&stdout, dir, 2)
+		if exit.Of(err).Code != want.code || !strings.Contains(stdout.String(), want.said) {
 			t.Errorf("if the program exits with %d, reproduce returns the error %v and prints %q; want exit code %d and output with %q", ended, err, stdout.String(), want.code, want.said)
 		}
 	}
@@ -38,7 +40,7 @@ func TestAnotherUserCanEnterTheTemporaryDirectoryOfAFinding(t *testing.T) {
 	dir := findingWith(t, "info, _ := os.Stat(os.TempDir()); os.Stdout.WriteString(info.Mode().String())")
 
 	var stdout bytes.Buffer
-	err := reproduce(&stdout, dir, 1)
+	err := bugscmd.Reproduce(&stdout, dir, 1)
 	if err != nil || !strings.HasPrefix(stdout.String(), "drwx--x--x") {
 		t.Errorf("reproduce returns the error %v and prints %q; want the mode drwx--x--x", err, stdout.String())
 	}

@@ -9,14 +9,11 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/labtest/effects"
-	"raftlab/chaos/internal/page/report"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/testenv"
-	"raftlab/linearizability"
 )
 
 // brief is a schedule of a few seconds with one fault, which hits the leader.
@@ -232,16 +229,5 @@ func TestTheErrorBlamesABrokenClientProgramNotTheSystem(t *testing.T) {
 	want := "the client program does not work: the client program ended with exit status "
 	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
 		t.Errorf("exit code %d, want %d and one line with %q:\n%s%s", got.code, verdict.ExitEnvironment, want, got.stdout, got.stderr)
-	}
-}
-
-func TestTheConsoleNamesProblemsOfTheClientProgram(t *testing.T) {
-	var failed chaos.Result
-	failed.Verdict = chaos.Fail
-	failed.Linearizable.Keys = []linearizability.KeyReport{{Key: "k1", Verdict: linearizability.Fail,
-		Explanation: &linearizability.Explanation{Pattern: linearizability.PhantomFailure}}}
-	got := strings.Join(clientProblems("./client.py", failed), "\n")
-	if want := report.FailureHint; got != want {
-		t.Errorf("the console names the problems %q, want %q", got, want)
 	}
 }

@@ -30,16 +30,19 @@ func TestNoEscapeCodeOfAFileOrAnArgumentReachesTheTerminal(t *testing.T) {
 	}
 }
 
-func TestOnlyMainHoldsTheRawOutputs(t *testing.T) {
-	files, _ := filepath.Glob("*.go") // the pattern is valid
+func TestNoCommandHoldsTheRawOutputs(t *testing.T) {
+	files, _ := filepath.Glob("../../internal/commands/*/*.go") // the pattern is valid
+	if len(files) == 0 {
+		t.Fatal("the commands have moved")
+	}
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		raw := regexp.MustCompile(`os\.Std(out|err)|fmt\.Print`).Find(text)
-		if raw != nil && name != "main.go" && !strings.HasSuffix(name, "_test.go") {
-			t.Errorf("%s uses %s; use the writer of the command, or standardError, because these keep escape codes from the terminal", name, raw)
+		if raw != nil && !strings.HasSuffix(name, "console/console.go") && !strings.HasSuffix(name, "_test.go") {
+			t.Errorf("%s uses %s; use the writer of the command, or console.Stderr, because these keep escape codes from the terminal", name, raw)
 		}
 	}
 }

@@ -6,14 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/exit"
+	"raftlab/chaos/internal/commands/several"
+	"raftlab/chaos/internal/commands/simcmd"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/testenv"
@@ -33,13 +34,13 @@ func wantPage(t *testing.T, out string, v chaos.Verdict) string {
 // simulated returns the row of the simulator.
 func simulated(t *testing.T, p *launch.Plan, seeds int) batch.Row {
 	row := batch.NotRun(batch.Simulator(p, seeds))
-	simulate(t.Context(), &row)
+	simcmd.FillRow(t.Context(), &row)
 	return row
 }
 
 func TestTheSimulatorIsOneRowWithTheSeedOfTheRun(t *testing.T) {
 	out := t.TempDir()
-	row := simulated(t, parsed(t, "", "--seed", "41", "--out", out), 2)
+	row := simulated(t, clitest.Plan(t, "", "--seed", "41", "--out", out), 2)
 	err := batch.Table{row}.Write(out)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +55,7 @@ func TestTheSimulatorIsOneRowWithTheSeedOfTheRun(t *testing.T) {
 }
 
 func TestWithoutASeedTheSimulatorAlwaysRunsTheSameSeeds(t *testing.T) {
-	p := parsed(t, "", "--out", t.TempDir())
+	p := clitest.Plan(t, "", "--out", t.TempDir())
 	p.Schedule.Seed = 41 // as if the run had drawn it
 	row := simulated(t, p, 1)
 
@@ -64,57 +65,8 @@ func TestWithoutASeedTheSimulatorAlwaysRunsTheSameSeeds(t *testing.T) {
 	}
 }
 
-func TestASeedThatHangsIsNamedAndUnknown(t *testing.T) {
-	released := make(chan struct{})
-	t.Cleanup(func() {
-		close(released)
-		runSeed = sim.Run
-		seedTick = time.Second
-	})
-	seedTick = time.Millisecond
-	runSeed = func(uint64, sim.Options) (sim.Result, error) {
-		<-released
-		return sim.Result{}, nil
-	}
-
-	row := simulated(t, parsed(t, "", "--seed", "41", "--out", t.TempDir()), 3)
-	if row.Verdict != chaos.Unknown || !strings.Contains(row.Reason, "seed 41000000000") || !strings.HasSuffix(row.Again, "--seed 41000000000 --trace") {
-		t.Errorf("got %s, want UNKNOWN with the first seed: %s; %s", row.Verdict, row.Reason, row.Again)
-	}
-	alone := call(t, "sim", "--seed", "41")
-	if alone.code != verdict.ExitUnknown {
-		t.Errorf("raftlab sim --seed 41: exit code %d, want 2:\n%s%s", alone.code, alone.stdout, alone.stderr)
-	}
-}
-
-func TestSeedsRunSideBySideButAreReportedInOrder(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
-	t.Cleanup(func() { runSeed = sim.Run })
-	thirdBegan := make(chan struct{})
-	runSeed = func(seed uint64, _ sim.Options) (sim.Result, error) {
-		switch seed {
-		case 5:
-			<-thirdBegan // so the second seed has ended
-		case 7:
-			close(thirdBegan)
-		}
-		return sim.Result{Plan: sim.Plan{Seed: seed}}, nil
-	}
-
-	var got []uint64
-	for r, err := range runSeeds(t.Context(), 5, 4, sim.Options{}) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, r.Plan.Seed)
-	}
-	if !slices.Equal(got, []uint64{5, 6, 7, 8}) {
-		t.Errorf("got the seeds %v", got)
-	}
-}
-
 func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
-	row := simulated(t, parsed(t, "", "--mutant", "local-read", "--out", t.TempDir()), 1)
+	row := simulated(t, clitest.Plan(t, "", "--mutant", "local-read", "--out", t.TempDir()), 1)
 	if row.Verdict != chaos.Nothing {
 		t.Errorf("the simulator says %s of local-read: %s", row.Verdict, row.Reason)
 	}
@@ -129,7 +81,7 @@ func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
 
 func TestABugThatChangesNoEventGetsNoPass(t *testing.T) {
 	testenv.Long(t)
-	row := simulated(t, parsed(t, "", "--mutant", "second-new-command-accepted", "--out", t.TempDir()), 1)
+	row := simulated(t, clitest.Plan(t, "", "--mutant", "second-new-command-accepted", "--out", t.TempDir()), 1)
 	if row.Verdict != chaos.Nothing || !strings.Contains(row.Reason, "changed no event") {
 		t.Errorf("with the seed 0, the simulator says %s: %s", row.Verdict, row.Reason)
 	}
@@ -159,7 +111,7 @@ func TestCheckOfTheRunsCountsTheVerdictOfTheSimulator(t *testing.T) {
 	savedHistory(t, string(honest), out, "1", "history.jsonl")
 
 	for _, v := range []chaos.Verdict{chaos.Fail, chaos.Environment, chaos.Pass} {
-		row := batch.NotRun(batch.Simulator(parsed(t, ""), 1))
+		row := batch.NotRun(batch.Simulator(clitest.Plan(t, ""), 1))
 		row.Verdict = v
 		err := batch.Table{row}.Write(out)
 		got := call(t, "check", out)
@@ -174,12 +126,12 @@ func TestRunsThatAnInterruptPreventsAreUnknownOnThePage(t *testing.T) {
 	interrupt()
 	out := t.TempDir()
 
-	p := parsed(t, "", "--out", out)
-	err := runBatch(ctx, io.Discard, []batch.Request{batch.Of(p), batch.Simulator(p, 1)}, launch.NewFlags())
+	p := clitest.Plan(t, "", "--out", out)
+	err := several.Run(ctx, io.Discard, []batch.Request{batch.Of(p), batch.Simulator(p, 1)}, launch.NewFlags())
 	page := wantPage(t, out, chaos.Unknown)
 	rows := strings.Count(page, `<tr class="unknown">`)
-	if exitFor(err).code != verdict.ExitInterrupted || rows != 2 || !strings.Contains(page, "not run") {
-		t.Errorf("got the exit code %d and %d rows that were not run, want 130 and 2", exitFor(err).code, rows)
+	if exit.Of(err).Code != verdict.ExitInterrupted || rows != 2 || !strings.Contains(page, "not run") {
+		t.Errorf("got the exit code %d and %d rows that were not run, want 130 and 2", exit.Of(err).Code, rows)
 	}
 }
 

@@ -11,6 +11,10 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/commands/clitest"
+	"raftlab/chaos/internal/commands/execute"
+	"raftlab/chaos/internal/commands/exit"
+	"raftlab/chaos/internal/commands/several"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
@@ -23,10 +27,10 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
+	o := clitest.Plan(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
 	runPlans(t.Context(), &said, 3, o)
 	seeds := map[string]bool{}
-	for _, found := range regexp.MustCompile(`seed=\d+`).FindAllString(consoleLogs(t, out), -1) {
+	for _, found := range regexp.MustCompile(`seed=\d+`).FindAllString(clitest.ConsoleLogs(t, out), -1) {
 		seeds[found] = true
 	}
 	if len(seeds) < 2 {
@@ -34,38 +38,9 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 	}
 }
 
-// consoleLogs returns what the runs of a batch have written to their directories instead of the console.
-func consoleLogs(t *testing.T, out string) (text string) {
-	t.Helper()
-	paths, _ := filepath.Glob(filepath.Join(out, "[0-9]*", batch.LogFile)) // the pattern is valid
-	for _, path := range paths {
-		log, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text += string(log)
-	}
-	return text
-}
-
-// parsed returns the plan of `raftlab run` for these arguments.
-func parsed(t *testing.T, scenario string, args ...string) *launch.Plan {
-	t.Helper()
-	flags := launch.NewFlags()
-	flags.Scenario = scenario
-	if err := flags.Set.Parse(args); err != nil {
-		t.Fatal(err)
-	}
-	p, err := flags.Plan()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 // runPlans executes each plan `count` times, one run at a time.
 func runPlans(ctx context.Context, stdout io.Writer, count int, plans ...*launch.Plan) error {
-	return runBatch(ctx, stdout, requestsOf(plans, count, batch.NewSeeds), &launch.Flags{Count: count, Parallel: 1})
+	return several.Run(ctx, stdout, several.Requests(plans, count, batch.NewSeeds), &launch.Flags{Count: count, Parallel: 1})
 }
 
 type writer func()
@@ -75,16 +50,16 @@ func (w writer) Write(text []byte) (int, error) { w(); return len(text), nil }
 func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	started := 0
-	b := batch.Batch{Requests: requestsOf([]*launch.Plan{parsed(t, "default", "--backend", "process", "--out", t.TempDir())}, 2, batch.NewSeeds)}
+	b := batch.Batch{Requests: several.Requests([]*launch.Plan{clitest.Plan(t, "default", "--backend", "process", "--out", t.TempDir())}, 2, batch.NewSeeds)}
 	b.Execute = func(context.Context, *batch.Row) error {
 		started++
 		interrupt()
 		return nil
 	}
 
-	err := concludeBatch(ctx, io.Discard, b.Run(ctx))
-	if exitFor(err).code != verdict.ExitInterrupted || started != 1 {
-		t.Errorf("got the exit code %d after %d runs, want %d after one run", exitFor(err).code, started, verdict.ExitInterrupted)
+	err := several.Conclude(ctx, io.Discard, b.Run(ctx))
+	if exit.Of(err).Code != verdict.ExitInterrupted || started != 1 {
+		t.Errorf("got the exit code %d after %d runs, want %d after one run", exit.Of(err).Code, started, verdict.ExitInterrupted)
 	}
 }
 
@@ -121,12 +96,12 @@ func TestSeveralRunsEndAtTheFirstWrongOption(t *testing.T) {
 func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "runs")
 	runs := []*launch.Plan{
-		parsed(t, "default", "--image", "raftlab/no-such-image", "--out", out),
-		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out),
+		clitest.Plan(t, "default", "--image", "raftlab/no-such-image", "--out", out),
+		clitest.Plan(t, "kill-leader", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out),
 	}
 	var said strings.Builder
 	err := runPlans(t.Context(), &said, 1, runs...)
-	if exitFor(err).code != verdict.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "\nENVIRONMENT default: ") {
+	if exit.Of(err).Code != verdict.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "\nENVIRONMENT default: ") {
 		t.Errorf("got %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
 }
@@ -139,18 +114,20 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 	if err := os.Link(filepath.Join(filepath.Dir(lab), "raftd-lab"), binary); err != nil {
 		t.Fatal(err)
 	}
-	o := parsed(t, "", "--schedule", briefSchedule(t), "--backend", "process", "--nodes", "3", "--binary", binary, "--leader-within", "1ms", "--out", t.TempDir())
+	o := clitest.Plan(t, "", "--schedule", briefSchedule(t), "--backend", "process", "--nodes", "3", "--binary", binary, "--leader-within", "1ms", "--out", t.TempDir())
 	var said strings.Builder
 	deletes := writer(func() {
 		if strings.Contains(said.String(), "try 1 of 3") {
 			_ = os.Remove(binary)
 		}
 	})
-	three := tries{stdout: io.MultiWriter(&said, deletes), count: 3}
-	three.execute = func(ctx context.Context, p *launch.Plan) (chaos.Result, error) { return execute(ctx, io.Discard, p) }
-	err := three.countFailures(t.Context(), o)
-	if e := exitFor(err); e.code != verdict.ExitFail || e.err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
-		t.Errorf("got %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, verdict.ExitFail, said.String())
+	three := several.Tries{Stdout: io.MultiWriter(&said, deletes), Count: 3}
+	three.Execute = func(ctx context.Context, p *launch.Plan) (chaos.Result, error) {
+		return execute.Run(ctx, io.Discard, p)
+	}
+	err := three.CountFailures(t.Context(), o)
+	if e := exit.Of(err); e.Code != verdict.ExitFail || e.Err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
+		t.Errorf("got %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.Err, e.Code, verdict.ExitFail, said.String())
 	}
 }
 
@@ -202,7 +179,7 @@ func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
 	saved := finishedRun(t, "../../internal/judge/verdict/testdata/saved/classic-local-read.tar.gz")
 	saved.Again = "raftlab run default --seed 41"
 	saved.Warnings = []string{"a weakness"}
-	b := batch.Batch{Requests: []batch.Request{batch.Of(parsed(t, "default", "--backend", "process"))}}
+	b := batch.Batch{Requests: []batch.Request{batch.Of(clitest.Plan(t, "default", "--backend", "process"))}}
 	b.Execute = func(_ context.Context, row *batch.Row) error {
 		row.Result = saved
 		return nil
@@ -220,7 +197,7 @@ func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
 }
 
 func TestACommandOfASavedRunMayCallRaftdByItsAdapter(t *testing.T) {
-	if p := parsed(t, "default", "--system", "raftkv", "--backend", "process"); p.Subject() != "raftd" || strings.Contains(p.Command(), "raftkv") {
+	if p := clitest.Plan(t, "default", "--system", "raftkv", "--backend", "process"); p.Subject() != "raftd" || strings.Contains(p.Command(), "raftkv") {
 		t.Errorf("got the system %s, and the command %s", p.Subject(), p.Command())
 	}
 }

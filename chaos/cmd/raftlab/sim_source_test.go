@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"raftlab/chaos/internal/commands/simcmd"
 	"raftlab/internal/testenv"
 )
 
@@ -28,8 +29,8 @@ func TestTheSimulatorRunsTheWorkingTreeOfAClone(t *testing.T) {
 	}
 
 	t.Chdir(clone + "/chaos")
-	isCurrent = false
-	t.Cleanup(func() { isCurrent = true })
+	simcmd.IsCurrent = false
+	t.Cleanup(func() { simcmd.IsCurrent = true })
 
 	for _, words := range []string{"sim --seeds=2", "campaign sim --seeds=2"} {
 		var said bytes.Buffer

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/node/sim"
 )
 
@@ -67,51 +66,6 @@ func TestSimulatorErrorsHaveTheirOwnMessageAndExitCode(t *testing.T) {
 		ran := call(t, args...)
 		if ran.code != c.code || !strings.Contains(ran.stdout+ran.stderr, c.says) {
 			t.Errorf("raftlab %s: exit code %d, want %d and %q:\n%s%s", strings.Join(args, " "), ran.code, c.code, c.says, ran.stdout, ran.stderr)
-		}
-	}
-}
-
-// If a seed fails in one run and passes in the next, the simulator is not deterministic, and the verdict must be FAIL.
-func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
-	var said strings.Builder
-	before := sim.Result{Failure: &sim.Failure{Check: "planted", Message: "once"}}
-	err := (&simOptions{html: "none"}).one(sim.Draw(3), "--seed 3", &before, &said)
-	if exitFor(err).code != verdict.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
-		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
-	}
-}
-
-// A bug that never runs gives the result of this program, which has none.
-func TestAPlantedBugPassesOnlyIfItHasChangedAnEvent(t *testing.T) {
-	planFile := filepath.Join(t.TempDir(), "plan")
-	plan := sim.Draw(3)
-	err := os.WriteFile(planFile, []byte(plan.String()), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for flags, o := range map[string]simOptions{
-		"--seed 3 --trace":   {seed: "3"},
-		"--seed 3 --seeds 2": {seed: "3"},
-		"--plan " + planFile: {plan: planFile},
-	} {
-		resultFile := filepath.Join(t.TempDir(), "result.json")
-		t.Setenv(simCommandVariable, "raftlab sim --mutant idle")
-		planted := call(t, strings.Fields("sim --html none --result "+resultFile+" "+flags)...)
-		err := o.result.Read(resultFile)
-		if err != nil || strings.Contains(planted.stdout, "PASS") {
-			t.Fatalf("%s: the program with the bug must write its result, and print no PASS: %v %s", flags, err, planted.stderr)
-		}
-		t.Setenv(simCommandVariable, "")
-
-		changed := o
-		changed.result.Traces++
-		var said strings.Builder
-		codes := []int{exitFor(o.confirmPass(t.Context(), &said)).code, exitFor(changed.confirmPass(t.Context(), &said)).code}
-
-		want := regexp.MustCompile(`^not covered: the bug changed no event in .*\nPASS\n$`)
-		if !slices.Equal(codes, []int{verdict.ExitUnknown, 0}) || !want.MatchString(said.String()) {
-			t.Errorf("%s: got the exit codes %v, want 2 for the same events and 0 for others:\n%s", flags, codes, said.String())
 		}
 	}
 }

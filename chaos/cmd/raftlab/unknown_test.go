@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/commands/clitest"
 	"raftlab/chaos/internal/judge/verdict"
 )
 
@@ -41,7 +42,7 @@ func TestTheValueOfAFlagMayLookLikeAFlag(t *testing.T) {
 }
 
 func TestAWorkloadHasItsNameInTheSingularToo(t *testing.T) {
-	got := parsed(t, "", "--workload", "register").Workload
+	got := clitest.Plan(t, "", "--workload", "register").Workload
 	if got != "registers" {
 		t.Errorf("got the workload %q", got)
 	}

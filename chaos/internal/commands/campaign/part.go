@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/commands/simcmd"
 	"raftlab/node/sim"
 )
 
@@ -108,13 +109,9 @@ func shortened(text string, bytes int) string {
 	return text[:max(0, strings.LastIndexByte(text, ' '))] + mark
 }
 
-// GCPercent is the value of GOGC for the simulator. A simulated cluster needs only a few megabytes, so with the default value Go
-// would collect garbage hundreds of times a second.
-const GCPercent = 1000
-
 // Simulate runs a part of a campaign that simulates clusters.
 func (c *Campaign) Simulate(part int) (r Result, err error) {
-	debug.SetGCPercent(GCPercent)
+	debug.SetGCPercent(simcmd.GCPercent)
 	marks := map[string]bool{}
 	from := part * c.partSize()
 	for n := from; n < min(from+c.partSize(), c.Runs); n++ {
@@ -138,3 +135,6 @@ func (c *Campaign) Simulate(part int) (r Result, err error) {
 	}
 	return r, nil
 }
+
+// HuntBytesMax limits the packed summary in Result.Hunt. It leaves room for base64 and for the other fields.
+const HuntBytesMax = 2900

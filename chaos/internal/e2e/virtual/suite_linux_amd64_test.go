@@ -32,7 +32,7 @@ func TestTheVirtualPartOfMakeChaos(t *testing.T) {
 	out := t.TempDir()
 	code := run(t, []string{"run", "--suite", "virtual", "--seed", "1", "--parallel", "0", "--out", out}, &said)
 
-	t.Run("passes, and sends each route that suite.go does not list", func(t *testing.T) {
+	t.Run("passes, and sends each route that routes.go does not list", func(t *testing.T) {
 		if code != verdict.ExitPass || strings.Contains(said.String(), "not covered") {
 			t.Errorf("exit code %d:\n%s", code, &said)
 		}

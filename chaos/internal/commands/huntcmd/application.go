@@ -1,0 +1,29 @@
+package huntcmd
+
+import (
+	"os"
+	"path/filepath"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/launch"
+)
+
+// This file has what only the hunt of an application needs.
+
+// baselineFile is empty until the first run has learnt the baseline.
+func (h *options) baselineFile() string {
+	file := filepath.Join(h.Dir, application.BaselineFile)
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
+}
+
+// giveBaseline lets a run begin with the baseline. The first run learns it, for long enough to see the usual timers of 30 and 60 s.
+func (h *options) giveBaseline(r *launch.Request) {
+	if file := h.baselineFile(); file != "" {
+		r.Baseline = file
+	} else {
+		r.IdleMin = application.Long
+	}
+}

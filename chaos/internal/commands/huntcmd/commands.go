@@ -1,0 +1,58 @@
+package huntcmd
+
+import (
+	"bytes"
+	"os"
+	"slices"
+
+	"raftlab/chaos/internal/commands/cli"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/schedule"
+)
+
+// again returns the command that continues this hunt, without a budget.
+func (h *options) again() string {
+	words := append([]string{"hunt"}, h.givenWords()...)
+	if h.knownFile != "" {
+		words = append(words, "--known", h.knownFile)
+	}
+	if h.faults != "" {
+		words = append(words, "--faults", h.faults)
+	}
+	if h.Shard.Count > 0 {
+		words = append(words, "--shard", h.Shard.String())
+	}
+	if h.out != "runs" {
+		words = append(words, "--out", h.out)
+	}
+	return cli.Typed(words)
+}
+
+// givenWords returns the user's flags of `raftlab run`, except some.
+func (h *options) givenWords(except ...string) (words []string) {
+	for _, f := range h.given {
+		if !slices.Contains(except, f.Name) {
+			words = append(words, launch.FlagWords(f)...)
+		}
+	}
+	if h.image != "" && h.request.Backend == "auto" { // a pod has no Docker, and the command that repeats a finding must do the same
+		words = append(words, "--backend", "process")
+	}
+	return words
+}
+
+// command implements hunt.Hunt.Command.
+func (h *options) command(file string) string {
+	var needless []string
+	text, _ := os.ReadFile(file) // the command reports a missing file
+	if s, err := schedule.ParseSchedule(bytes.NewReader(text)); err == nil && !s.Upgrades() {
+		needless = []string{"binary-old", "image-old"} // raftlab run would refuse them
+	}
+	words := []string{"run", "--schedule", file}
+	if baseline := h.baselineFile(); baseline != "" && h.request.Backend == "virtual" { // the seed repeats only with the same start
+		words = append(words, "--baseline", baseline)
+		needless = append(needless, "baseline")
+	}
+
+	return cli.Typed(slices.Concat(words, h.givenWords(needless...)))
+}

@@ -1,0 +1,36 @@
+package huntcmd
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"raftlab/chaos/internal/launch"
+)
+
+func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
+	knownFile := filepath.Join(t.TempDir(), "known.yml")
+	err := os.WriteFile(knownFile, []byte("findings:\n- check: one leader per term\n  reason: accepted\n  entries: [random]\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for flag, keepsGoing := range map[string]bool{"--known=" + knownFile: true, "--not-promised=availability": true, "--not-promised=clocks": false} {
+		var h options
+		own := h.register()
+		flags := launch.NewFlags()
+		flags.Set.ParseErrorsAllowlist.UnknownFlags = true
+		own.ParseErrorsAllowlist.UnknownFlags = true
+		args := []string{"--system", "../../../../harness/examples/raft", "--backend", "virtual", flag}
+		err := errors.Join(own.Parse(args), flags.Set.Parse(args))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, err = h.plan(*flags, own)
+		if err != nil || h.request.KeepGoing != keepsGoing {
+			t.Errorf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package runcmd
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/commands/exit"
+	"raftlab/chaos/internal/commands/several"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/harness/workload"
+	"raftlab/internal/virtual/overlay"
+)
+
+// passWordily gives a row a PASS with wide figures and long remarks.
+func passWordily(_ context.Context, row *batch.Row) error {
+	row.Verdict = chaos.Pass
+	row.Counts.Operations = 999_999
+	if row.SimulatorSeeds > 0 {
+		row.Simulated = &batch.Simulation{Seeds: row.SimulatorSeeds, Faults: 999_999}
+		return nil
+	}
+
+	row.FirstWrite = 12345 * time.Millisecond
+	row.Limits = []string{strings.Repeat(row.Name+" ", 40)}
+	for _, kind := range []fault.Kind{fault.Partition, fault.Crash, fault.Pause, fault.Replace, fault.Add, fault.Wipe} {
+		row.Faults = append(row.Faults, fault.Record{Fault: fault.Fault{Kind: kind}, Evidence: fault.Evidence{Outcome: fault.Verified}})
+	}
+
+	w, err := workload.Find(row.Plan.Workload)
+	if err != nil {
+		return err
+	}
+	row.Checks = []chaos.Check{{Name: w.Checkers[0].Name, Verdict: chaos.Pass}, {Name: checklist.LogOrder, Verdict: chaos.Pass}}
+	return nil
+}
+
+func TestAPassingSuiteFitsOnOneScreen(t *testing.T) {
+	const linesOfBuilds = 3 // make's echo, and the notes of slow builds
+	requests := suiteOfProcesses(t, overlay.Supported())
+	requests = append(requests, batch.Simulator(requests[0].Plan, suiteSeeds))
+	t.Chdir(t.TempDir())
+	for _, r := range requests {
+		r.Plan.Mutant = ""
+	}
+
+	var said strings.Builder
+	err := several.Conclude(t.Context(), &said, several.RunShowingProgress(t.Context(), &said, batch.Batch{
+		Requests: requests, Execute: passWordily, Enough: func(batch.Row) bool { return false },
+	}))
+
+	const lineNext = 1 // printed only in a clone
+	lines := strings.Split(strings.TrimSuffix(said.String(), "\n"), "\n")
+	if exit.Of(err).Code != 0 || linesOfBuilds+len(lines)+lineNext > 50 {
+		t.Errorf("got the exit code %d and %d lines:\n%s", exit.Of(err).Code, len(lines), &said)
+	}
+	for _, line := range lines {
+		if utf8.RuneCountInString(line) > 120 {
+			t.Errorf("this line is wider than 120 columns: %s", line)
+		}
+	}
+}
