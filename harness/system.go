@@ -290,7 +290,7 @@ func WorkloadOf(ctx context.Context) string {
 }
 
 // FinalReads is the value of Operation.Phase for the operations that ReadAll executes.
-const FinalReads = "final reads"
+const FinalReads = linearizability.FinalReads
 
 // Peek is an optional function of clients: see Limited. It is like get, but returns what the node's own copy has, without asking another
 // node. After the final reads, the lab compares the replicas with it. It is not part of the history.

@@ -32,6 +32,9 @@ const (
 // such an operation.
 const NothingSent = "nothing was sent"
 
+// FinalReads is the Operation.Phase of the reads that a run sends to every node after its last heal.
+const FinalReads = "final reads"
+
 // Operation is a call of a client, together with its return if the call returned. The times of all operations come from one
 // monotonic clock that starts at the beginning of the history.
 type Operation struct {
@@ -86,6 +89,7 @@ type Result struct {
 	NoEffect bool   `json:"no_effect,omitempty"`
 	ServedBy string `json:"served_by,omitempty"`
 	Error    string `json:"error,omitempty"`
+	Marks    Marks  `json:"marks,omitzero"`
 	// Starting means that the client program was still starting when the operation was called. The
 	// availability check does not count the time that such an operation took.
 	Starting bool `json:"starting,omitempty"`
@@ -95,6 +99,14 @@ type Result struct {
 	Attempts int `json:"attempts,omitempty"`
 	// Exchange is nil unless a description of the store gave the reply its meaning, as the field http does.
 	Exchange *Exchange `json:"exchange,omitempty"`
+}
+
+// Marks say what a client knows about a failure. Checks read them, and only quote Result.Error.
+type Marks struct {
+	Provoked bool `json:"provoked,omitempty"` // the client caused the failure, for example with a timeout of a millisecond
+	AnyNode  bool `json:"any_node,omitempty"` // the client chose its nodes itself, so the failure says nothing about Operation.Node
+	NoReply  bool `json:"no_reply,omitempty"` // the request was sent, but no complete reply arrived
+	Handover bool `json:"handover,omitempty"` // the node refused the request because it was handing over its leadership
 }
 
 // Exchange is the evidence for a Result, for reports to quote. No checker reads it. Its texts are masked, and cut off after a few hundred bytes.

@@ -21,8 +21,8 @@ import (
 
 // formatVersion increases when a field is added, removed or changes its meaning. The reader refuses unknown fields, because
 // a misspelt field would change the history. Version 2 of the format added the fields version and no_effect to returns.
-// Version 3 added the field once to invokes, and attempts to returns. The optional field exchange needed no version, because no checker
-// reads it, and a new header would change the digest of every history.
+// Version 3 added the field once to invokes, and attempts to returns. The optional fields exchange and marks needed no version, because
+// no checker of a history reads them, and a new header would change the digest of every history.
 const (
 	formatVersion       = 3
 	formatVersionOldest = 1
@@ -346,7 +346,20 @@ func (p *reader) returned(l Operation) error {
 		return err
 	}
 	op.Return, op.Result = l.Return, l.Result
+	if op.Marks == (Marks{}) {
+		op.Marks = formerMarks(op.Error)
+	}
 	return nil
+}
+
+// formerMarks converts a result of fc7734f1 or earlier, whose clients wrote their marks only into the error.
+func formerMarks(text string) Marks {
+	return Marks{
+		Provoked: strings.HasPrefix(text, "provoked by the client: "),
+		AnyNode:  strings.HasPrefix(text, "the client knows all nodes: "),
+		NoReply:  strings.Contains(text, "no complete reply"),
+		Handover: strings.Contains(text, `"error":"transferring"`),
+	}
 }
 
 func (p *reader) advance(at time.Duration) error {

@@ -109,3 +109,21 @@ func TestARecordedFileMayEndInTheMiddleOfACharacter(t *testing.T) {
 		t.Errorf("ReadAny returned %+v and the error %v, want one operation and a cut line", h, err)
 	}
 }
+
+func TestAnOlderHistoryGetsItsMarksFromItsErrors(t *testing.T) {
+	for result, want := range map[string]Marks{
+		`"error":"provoked by the client: timeout"`:             {Provoked: true},
+		`"error":"the client knows all nodes: timeout"`:         {AnyNode: true},
+		`"error":"no complete reply: EOF"`:                      {NoReply: true},
+		`"error":"503: {\"error\":\"transferring\"}"`:           {Handover: true},
+		`"error":"timeout"`:                                     {},
+		`"error":"no complete reply","marks":{"provoked":true}`: {Provoked: true},
+	} {
+		h, err := Read(strings.NewReader(`{"type":"history","version":3}
+{"type":"invoke","id":1,"kind":"get","key":"k","call_ns":1}
+{"type":"return","id":1,"return_ns":2,"outcome":"failed",` + result + "}\n"))
+		if err != nil || h.Operations[0].Marks != want {
+			t.Errorf("%s: got %+v (%v), want %+v", result, h.Operations, err, want)
+		}
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -73,13 +72,21 @@ func (c *call) complete(result linearizability.Result) linearizability.Result {
 		result.ServedBy = c.asked
 	}
 	switch {
-	case result.Outcome == linearizability.OK || strings.HasPrefix(result.Error, control.Provoked):
+	case result.Outcome == linearizability.OK || result.Marks.Provoked:
 	case c.script.mayFail:
-		result.Error = control.Provoked + result.Error
+		result = provoked(result)
 	case len(c.app.nodes) > 1:
-		result.Error = control.TriedAllNodes + result.Error
+		result.Marks.AnyNode = true
+		result.Error = "the client knows all nodes: " + result.Error
 	}
 	return withViolation(result, c.app.takeViolation())
+}
+
+// provoked marks a failure that the client has caused itself.
+func provoked(result linearizability.Result) linearizability.Result {
+	result.Marks.Provoked = true
+	result.Error = "provoked by the client: " + result.Error
+	return result
 }
 
 // position returns the index and the term of the call's answer, or zeros.
@@ -192,6 +199,7 @@ func withViolation(result linearizability.Result, violation string) linearizabil
 	if violation != "" {
 		result.Bug = true
 		result.Error = violation
+		result.Marks = linearizability.Marks{} // they were about the error that this replaces
 	}
 	return result
 }

@@ -11,7 +11,6 @@ import (
 
 	"raftlab/harness/attempt"
 	"raftlab/harness/workload"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
@@ -194,7 +193,7 @@ func resultOf(err error, output any) linearizability.Result {
 func (a *application) asHolder(op linearizability.Operation, token string, do func(*holder) linearizability.Result) linearizability.Result {
 	found, ok := a.system.holders.Load(holderID{op.Client, op.Key, token})
 	if !ok {
-		return attempt.Failed("%sthe holder of the token %s has ended with its connection", control.Provoked, token)
+		return provoked(attempt.Failed("the holder of the token %s has ended with its connection", token))
 	}
 	h := found.(*holder)
 	h.checkExpiry()

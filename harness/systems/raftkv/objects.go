@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"raftlab/harness/attempt"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/history/bank"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
@@ -147,7 +146,7 @@ func (c *client) transfer(ctx context.Context, op linearizability.Operation) lin
 			return write.end(err, nil)
 		}
 	}
-	return attempt.Failed("%safter each read, another client changed the account, until the timeout", control.Provoked)
+	return provoked(attempt.Failed("after each read, another client changed the account, until the timeout"))
 }
 
 // steps returns a request without conditions.

@@ -222,7 +222,6 @@ func (s *System) Guarantees() *control.Guarantees {
 		ServesWithin:         servesWithin,
 		NoticesSilenceWithin: 5 * time.Second,
 		ExpiresWithin:        time.Second,
-		HandoverError:        `"error":"transferring"`,
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"raftlab/harness/attempt"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
@@ -119,12 +118,13 @@ func (r *request) end(err error, output any) linearizability.Result {
 	f, known := errors.AsType[failure](err)
 	if !known {
 		f.Result = attempt.Unknown("%v", err)
+		f.Marks.NoReply = errors.Is(err, attempt.ErrNoReply)
 	}
 	if !r.Writes() {
 		f.Outcome = linearizability.Failed
 	}
 	if r.isProvoked {
-		f.Result.Error = control.Provoked + f.Error()
+		f.Result = provoked(f.Result)
 	}
 	return withViolation(f.Result, r.violation)
 }
@@ -220,6 +220,7 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 	r.isProvoked = r.isProvoked || slices.Contains(limitErrors, code)
 	r.gaveUp = a.givesUp()
 	f := failure{attempt.Unknown("%s: %.200s", resp.Status, a.body)}
+	f.Marks.Handover = code == "transferring"
 	if outcome(r.op, resp.StatusCode, a.body) == linearizability.Failed {
 		f.Outcome = linearizability.Failed
 	}

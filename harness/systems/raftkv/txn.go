@@ -8,7 +8,6 @@ import (
 
 	"raftlab/harness/attempt"
 	"raftlab/harness/systems/httpkv"
-	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -90,7 +89,7 @@ func (t *transaction) execute(ctx context.Context) linearizability.Result {
 			result.Got = t.answer(reply.Results)
 			return result
 		case ctx.Err() != nil:
-			return attempt.Failed("%safter each read, another client changed a list, until the timeout", control.Provoked)
+			return provoked(attempt.Failed("after each read, another client changed a list, until the timeout"))
 		}
 		t.lists = reply.Results
 	}

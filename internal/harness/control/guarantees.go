@@ -12,11 +12,10 @@ type Guarantees struct {
 	NoticesSilenceWithin time.Duration `json:"notices_silence_within_ns"`
 	// ExpiresWithin is how late a key may expire while the cluster commits writes. Each election may add as much again.
 	ExpiresWithin time.Duration `json:"expires_within_ns"`
-	// HandoverError is the part of an error that shows that a node has refused a request because of a handover.
-	HandoverError string `json:"handover_error"`
 }
 
-// Guarantor is a system with Guarantees. It returns nil if they may not hold for this cluster.
+// Guarantor is a system with Guarantees. It returns nil if they may not hold for this cluster. Its clients set
+// linearizability.Marks on their failures.
 type Guarantor interface {
 	Guarantees() *Guarantees
 }
@@ -25,11 +24,3 @@ type Guarantor interface {
 type PreVoter interface {
 	PreVotes() bool
 }
-
-// The clients of a Guarantor begin Result.Error with one of these texts if a failure says nothing about Operation.Node.
-const (
-	// Provoked is for a failure that the client has brought about itself, for example by a timeout of a millisecond.
-	Provoked = "provoked by the client: "
-	// TriedAllNodes is for a client that chooses its nodes itself.
-	TriedAllNodes = "the client knows all nodes: "
-)

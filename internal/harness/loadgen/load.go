@@ -424,6 +424,7 @@ func (w *worker) repeat(ctx context.Context, op linearizability.Operation) linea
 		if bug.Bug {
 			last.Bug = true
 			last.Error = bug.Error
+			last.Marks = bug.Marks
 		}
 
 		if n > 1 {

@@ -2,12 +2,10 @@ package verdict
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/record"
-	"raftlab/harness/attempt"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/history/calls"
@@ -122,11 +120,11 @@ func (d duties) isOwed(op *operation) bool {
 	isCalm := func(node string) bool { return d.isCalm(node, during) }
 
 	switch {
-	case op.Kind == workload.Watch || op.Starting || strings.HasPrefix(op.Error, control.Provoked):
+	case op.Kind == workload.Watch || op.Starting || op.Marks.Provoked:
 		return false
 	case d.Members.MayBeOutside(op.Node, op.Call) || d.mayUseDeadConnection(op):
 		return false
-	case !strings.HasPrefix(op.Error, control.TriedAllNodes):
+	case !op.Marks.AnyNode:
 		return isCalm(op.Node) || d.isLocalRead(op)
 	case d.OperationTimeout >= patientTimeout:
 		return slices.ContainsFunc(d.Nodes, isCalm)
@@ -140,7 +138,7 @@ const idleConnectionMax = 30 * time.Second
 // mayUseDeadConnection reports whether an operation got no reply after a fault that ends idle connections without telling the client. After
 // a power cut, the node resets such a connection at once.
 func (d duties) mayUseDeadConnection(op *operation) bool {
-	if !strings.Contains(op.Error, attempt.ErrNoReply.Error()) {
+	if !op.Marks.NoReply {
 		return false
 	}
 

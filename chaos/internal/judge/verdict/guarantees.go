@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
@@ -98,7 +97,7 @@ const heldMin = 50 * time.Millisecond
 // refusedHandovers returns the requests that a node has refused at once because of a handover. No slow machine explains that.
 func (d duties) refusedHandovers(owed load) (breaches []breach) {
 	for _, op := range owed {
-		isRefused := op.Outcome == linearizability.Failed && strings.Contains(op.Error, d.Guarantees.HandoverError)
+		isRefused := op.Outcome == linearizability.Failed && op.Marks.Handover
 		if isRefused && op.Return-op.Call < heldMin {
 			breaches = append(breaches, breach{load{op}.during(), d.describeFailure(load{op})})
 		}

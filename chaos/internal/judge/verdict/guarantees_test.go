@@ -15,7 +15,7 @@ import (
 func (c *cluster) guaranteed(backend string) Check {
 	c.Backend = backend
 	c.Guarantees = &control.Guarantees{
-		ServesWithin: 4 * time.Second, NoticesSilenceWithin: 5 * time.Second, ExpiresWithin: time.Second, HandoverError: "transferring",
+		ServesWithin: 4 * time.Second, NoticesSilenceWithin: 5 * time.Second, ExpiresWithin: time.Second,
 	}
 	result, _ := c.judged()
 	return verdictOf(result, checklist.Guarantees)

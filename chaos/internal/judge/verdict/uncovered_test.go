@@ -13,7 +13,7 @@ import (
 func TestGuaranteesAreNotCoveredUnlessAnOperationWasOwed(t *testing.T) {
 	for servesWithin, want := range map[time.Duration]Verdict{time.Second: Pass, time.Hour: Nothing} {
 		run := healthy(t)
-		run.Guarantees = &control.Guarantees{ServesWithin: servesWithin, HandoverError: "transferring"}
+		run.Guarantees = &control.Guarantees{ServesWithin: servesWithin}
 
 		r, _ := run.judged()
 		if c := verdictOf(r, checklist.Guarantees); c.Verdict != want {
