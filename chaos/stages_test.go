@@ -16,7 +16,7 @@ import (
 // stages has all folders of chaos from the top to the bottom, in the order of the table in README.md. "." is package chaos itself.
 var stages = []string{
 	"cmd", "composetest", "internal/reference", "internal/e2e", "internal/labtest", "internal/commands", "internal/batch", "internal/launch", "chaostest", "mutants",
-	"internal/hunt", "internal/generate", ".", "internal/run", "internal/page", "internal/judge", "internal/story",
+	"internal/hunt", "internal/generate", ".", "internal/run", "internal/page", "internal/story", "internal/judge",
 	"internal/record", "internal/application", "schedule", "internal/record/liveness", "internal/record/promise", "internal/fault", "internal/wire", "internal/observe",
 	"agent", "internal/child", "internal/humanize",
 }

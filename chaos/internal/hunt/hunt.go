@@ -23,7 +23,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/harness/control"
 )
@@ -219,7 +219,7 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 		return o, fmt.Errorf("the hunt ended during its first, fault-free run: %s; see %s", o.loop(), o.Dir)
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
-	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, diagnosis.Exception.MayStall): // a bug, and no wrong setup
+	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, logs.Exception.MayStall): // a bug, and no wrong setup
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && o.silentNode() != "": // the same
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)

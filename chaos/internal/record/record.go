@@ -15,7 +15,9 @@
 package record
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"time"
 
 	"raftlab/chaos/internal/application"
@@ -254,4 +256,21 @@ func (r Record) Unreported(check string, seen monitoring.Observed) string {
 		return "no node reported " + value
 	}
 	return ""
+}
+
+// LastAnswer returns when a node answered for the last time. It prefers the samples, because a client may have used another node than the
+// lab has named.
+func (r *Record) LastAnswer(node string) (at time.Duration) {
+	for _, s := range slices.Backward(r.Samples[node]) {
+		if s.Status != nil {
+			return s.At
+		}
+	}
+
+	for _, op := range r.History.Operations {
+		if op.Outcome == linearizability.OK && cmp.Or(op.ServedBy, op.Node) == node {
+			at = max(at, op.Return)
+		}
+	}
+	return at
 }

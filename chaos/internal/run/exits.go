@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
@@ -44,7 +44,7 @@ func (t Test) isDeclaredExit(failed error) bool {
 func (p *run) recordExits(ctx context.Context, services containers.ExitRecorder) (joined func()) {
 	declared, _ := p.declaredExits() // checkOptions has reported the error
 	p.exits = exits.NewLog(ctx, exits.Config{
-		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Early: p.earlyExits, Declarations: declared, LastWords: diagnosis.LastWords,
+		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Early: p.earlyExits, Declarations: declared, LastWords: logs.LastWords,
 		Services: services,
 	})
 	p.commands.SetExits(p.exits)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
@@ -92,7 +93,7 @@ func (p *run) firstStall(ctx context.Context) string {
 	}
 
 	run := diagnosis.Run{System: p.System.Name(), Operations: history.Operations, Samples: samples}
-	d := diagnosis.Explain(run, diagnosis.Violation{Symptom: diagnosis.Stalled, Stall: &stall})
+	d := diagnosis.Explain(run, diagnosis.Violation{Symptom: anomaly.Stalled, Stall: &stall})
 	if stall.Symptom == liveness.EndlessElections && len(seen.Elections) == 0 {
 		d.Title += ", and had no leader"
 	}

@@ -7,13 +7,13 @@ import (
 
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/story/diagnosis"
 )
 
 func TestTheTestOfAFixNamesAVagueSymptomThatCountsForTheFinding(t *testing.T) {
-	for shown, isVague := range map[diagnosis.Symptom]bool{diagnosis.MissedWrite: true, diagnosis.LostWrite: false} {
+	for shown, isVague := range map[anomaly.Symptom]bool{anomaly.MissedWrite: true, anomaly.LostWrite: false} {
 		x := fixTest{stdout: io.Discard}
 		test := &retest.Test{Symptom: "linearizable: lost-write"}
 		recurs := x.tell(verdict.Result{
@@ -35,7 +35,7 @@ func TestWhatAnAcceptedBugExplainsCountsForNeitherSystem(t *testing.T) {
 	result := verdict.Result{
 		Summary: record.Summary{Verdict: verdict.Fail},
 		Checks:  []verdict.Check{{Name: "linearizable", Verdict: verdict.Fail}},
-		Moments: []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite)}},
+		Moments: []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.MissedWrite)}},
 	}
 
 	if x.shows(result, test) || x.tell(result, test) {

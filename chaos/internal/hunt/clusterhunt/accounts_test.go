@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/testenv"
@@ -76,7 +76,7 @@ func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
 		r.Verdict = verdict.Environment
 		r.Obstacle = record.WrongDescription
 		r.Reason = "invalid option: line 7"
-		r.Exits = []diagnosis.Exit{{Node: "n1", Code: 2, Line: "panic"}} // it must not hide the description
+		r.Exits = []logs.Exit{{Node: "n1", Code: 2, Line: "panic"}} // it must not hide the description
 	}))
 
 	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "invalid option: line 7") || strings.Contains(s.Page(), "no verdict: ") {

@@ -22,7 +22,7 @@ import (
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -235,7 +235,7 @@ func TestLargeValuesExcuseAFailedWarmUpOnlyIfNoNodeIsSilent(t *testing.T) {
 func TestNoExcuseOfTheLabCoversANodeThatHangsOrDiesAtItsStart(t *testing.T) {
 	padding := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.ValueSize = 1000 }
 	fewClients := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.Clients = 2 }
-	exits := []diagnosis.Exit{{Node: "n1", Code: 139}}
+	exits := []logs.Exit{{Node: "n1", Code: 139}}
 
 	for name, c := range map[string]struct {
 		load change

@@ -13,8 +13,9 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 )
@@ -75,9 +76,9 @@ func TestAMissedWriteNeedsItsOwnLineBesideAKnownStaleRead(t *testing.T) {
 			execute := h.Execute
 			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 				r, err := execute(ctx, file, out, within)
-				r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.StaleRead)}}
+				r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.StaleRead)}}
 				if slices.ContainsFunc(r.Faults, func(f fault.Record) bool { return f.Fault.Kind == kind }) {
-					r.Moments[0].Kind = string(diagnosis.MissedWrite)
+					r.Moments[0].Kind = string(anomaly.MissedWrite)
 				}
 				return r, err
 			}
@@ -101,7 +102,7 @@ func TestAKnownFindingNamesTheVagueSymptomThatItHasAccepted(t *testing.T) {
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 			r, err := execute(ctx, file, out, within)
-			r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite)}}
+			r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.MissedWrite)}}
 			return r, err
 		}
 	}
@@ -132,7 +133,7 @@ func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
 }
 
 // exiting lets these nodes end by themselves in each run that fails.
-func exiting(exits ...diagnosis.Exit) change {
+func exiting(exits ...logs.Exit) change {
 	return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
@@ -147,10 +148,10 @@ func exiting(exits ...diagnosis.Exit) change {
 
 func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
 	testenv.Long(t)
-	torn := diagnosis.Exit{Node: "n1", Line: "the log is torn"}
+	torn := logs.Exit{Node: "n1", Line: "the log is torn"}
 	accepted := knowing(known.Finding{Check: verdict.HealedCheck + ": " + torn.Kind(), Entries: []string{known.All}})
 
-	for want, exits := range map[verdict.Verdict]change{verdict.Pass: exiting(torn), verdict.Fail: exiting(torn, diagnosis.Exit{Node: "n2"})} {
+	for want, exits := range map[verdict.Verdict]change{verdict.Pass: exiting(torn), verdict.Fail: exiting(torn, logs.Exit{Node: "n2"})} {
 		dead := inFigure8(100, verdict.Check{Name: verdict.HealedCheck, Verdict: verdict.Fail})
 		if s, _, _ := hunted(t, dead, withList, exits, accepted); s.Verdict != want {
 			t.Errorf("seed 1: got %s, want %s: %s", s.Verdict, want, s.Reason)
@@ -220,7 +221,7 @@ func TestWhatFollowsFromAKnownExitIsAcceptedButNotWithoutIt(t *testing.T) {
 			r, err := execute(ctx, file, out, within)
 			if r.Verdict == verdict.Fail {
 				r.Checks = append(r.Checks, verdict.Check{Name: verdict.HealedCheck, Verdict: verdict.Fail})
-				r.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn"}}
+				r.Exits = []logs.Exit{{Node: "n1", Line: "the log is torn"}}
 			}
 			return r, err
 		}
@@ -270,7 +271,7 @@ func TestTheFileGrowsByTheErrorThatMakesAKnownSymptomNew(t *testing.T) {
 			execute := h.Execute
 			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 				r, err := execute(ctx, file, out, within)
-				r.LoggedErrors = []diagnosis.LoggedError{{Words: words}}
+				r.LoggedErrors = []logs.LoggedError{{Words: words}}
 				return r, err
 			}
 		}

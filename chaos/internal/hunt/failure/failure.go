@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -21,7 +22,7 @@ type Symptom verdict.Violation
 func (s Symptom) Name() string { return s.name().String() }
 
 // Diagnosed returns the kind of a violation in a history of registers, or nothing.
-func (s Symptom) Diagnosed() diagnosis.Symptom { return verdict.Violation(s).Diagnosed() }
+func (s Symptom) Diagnosed() anomaly.Symptom { return verdict.Violation(s).Diagnosed() }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
 func (s Symptom) Coincides(other Symptom) bool {

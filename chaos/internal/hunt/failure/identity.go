@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
 )
 
@@ -113,7 +113,7 @@ func (f Failure) Kept(smaller Failure) Failure {
 	}
 
 	kept := sets.Filter(smaller, first.recursAs)
-	if len(kept) > 0 || first.Diagnosed().Class() != diagnosis.StaleRead {
+	if len(kept) > 0 || first.Diagnosed().Class() != anomaly.StaleRead {
 		return kept
 	}
 	return sets.Filter(smaller, func(s Symptom) bool { return first.Resembles(s) == Vaguer })

@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 )
@@ -52,7 +52,7 @@ func TestStallsAreTheSameByTheirStateWhateverTheNodesHaveLogged(t *testing.T) {
 
 func TestAnAssertionIsTheSameWhetherOrNotItsNodeHasEnded(t *testing.T) {
 	ended, logged := failing(verdict.HealedCheck), failing(verdict.PanicsCheck)
-	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "server: node.c:88: step: Assertion `refs == 0' failed."}}
+	ended.Exits = []logs.Exit{{Node: "n1", Line: "server: node.c:88: step: Assertion `refs == 0' failed."}}
 	logged.Bugs = []verdict.Bug{{Kind: "Assertion refs failed"}, {Kind: "Assertion timer failed"}}
 
 	want := []string{verdict.PanicsCheck + ": Assertion refs failed"}
@@ -73,7 +73,7 @@ func TestAnAcceptedExitExplainsOnlyTheWaitsThatFollowIt(t *testing.T) {
 		"one with its reason": {stall(liveness.StuckFollower, 31, 50, "follower", "a"), []string{stuck}},
 	} {
 		r := failing(verdict.HealedCheck, "availability", "converged", "final reads")
-		r.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn", At: 30 * time.Second}}
+		r.Exits = []logs.Exit{{Node: "n1", Line: "the log is torn", At: 30 * time.Second}}
 		r.Stalls = []liveness.Stall{c.stall}
 
 		all := Of(r)
@@ -122,7 +122,7 @@ func TestARecoveredPanicExplainsOnlyAStallThatBeginsSoon(t *testing.T) {
 
 func TestAnExitWithoutAWordExplainsNoEarlierStall(t *testing.T) {
 	r := failing(verdict.HealedCheck, "availability")
-	r.Exits = []diagnosis.Exit{{Node: "n1", Code: 139, At: 30 * time.Second}}
+	r.Exits = []logs.Exit{{Node: "n1", Code: 139, At: 30 * time.Second}}
 	r.Stalls = []liveness.Stall{stall(liveness.StuckFollower, 5, 20, "follower")}
 
 	accepted := Of(r).Accepted(AnyOf([]string{verdict.HealedCheck + ": exit code 139"})).Names()
@@ -134,7 +134,7 @@ func TestAnExitWithoutAWordExplainsNoEarlierStall(t *testing.T) {
 // twoCodes returns a run in which two nodes end after the same routine line, or after none.
 func twoCodes(line string) Failure {
 	r := failing(verdict.HealedCheck)
-	r.Exits = []diagnosis.Exit{{Node: "n1", Line: line, Routine: true, Code: 1}, {Node: "n2", Line: line, Routine: true, Code: 139}}
+	r.Exits = []logs.Exit{{Node: "n1", Line: line, Routine: true, Code: 1}, {Node: "n2", Line: line, Routine: true, Code: 139}}
 	return Of(r)
 }
 
@@ -160,7 +160,7 @@ func TestTheFormerNameOfAnExitAcceptsEachCode(t *testing.T) {
 func TestAMessageOfTheLanguageIsKnownByItsFunction(t *testing.T) {
 	panicked, ended := failing(verdict.PanicsCheck), failing(verdict.HealedCheck)
 	panicked.Bugs = []verdict.Bug{{Kind: "panic runtime error invalid memory address or nil", Function: "apply"}}
-	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "IndexError: list index out of range", Function: "apply"}}
+	ended.Exits = []logs.Exit{{Node: "n1", Line: "IndexError: list index out of range", Function: "apply"}}
 
 	for _, symptom := range []Symptom{Of(panicked)[1], Of(ended)[0]} {
 		former, _ := strings.CutSuffix(symptom.Identity(), " (in apply)")

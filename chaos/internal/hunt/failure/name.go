@@ -7,11 +7,12 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 )
 
 // Name has the parts of a name or an identity. known.yml, hunt.json and a saved schedule store it as text:
@@ -64,11 +65,11 @@ func (n Name) String() string {
 }
 
 // Diagnosed returns the kind of a violation in a history of registers, or nothing.
-func (n Name) Diagnosed() diagnosis.Symptom {
+func (n Name) Diagnosed() anomaly.Symptom {
 	if n.Check != verdict.LinearizableCheck {
 		return ""
 	}
-	return diagnosis.Symptom(n.Kind)
+	return anomaly.Symptom(n.Kind)
 }
 
 // Widened returns the identity for a name that may have the role of a node.
@@ -89,7 +90,7 @@ func (n Name) IsSwallowed() bool {
 func (n Name) HasMessage() bool {
 	switch n.Check {
 	case checklist.Healed:
-		return n.Kind != "" && !strings.HasPrefix(n.Kind, diagnosis.CodePrefix)
+		return n.Kind != "" && !strings.HasPrefix(n.Kind, logs.CodePrefix)
 	case checklist.Panics, checklist.Assertions, checklist.ServerErrors, checklist.Loops:
 		return n.Kind != ""
 	}
@@ -123,8 +124,8 @@ func (s Symptom) formerNames() []Name {
 	if s.Check.Name == checklist.Availability {
 		names = append(names, Name{Check: s.Check.Name})
 	}
-	if s.Diagnosed() == diagnosis.StaleRead { // 850a38b5 and earlier need the role of the node to call a read stale
-		names = append(names, Name{Check: s.Check.Name, Kind: string(diagnosis.MissedWrite)})
+	if s.Diagnosed() == anomaly.StaleRead { // 850a38b5 and earlier need the role of the node to call a read stale
+		names = append(names, Name{Check: s.Check.Name, Kind: string(anomaly.MissedWrite)})
 	}
 	if s.Kind == liveness.RefusedWrites { // b8737008 and earlier do not tell these apart
 		names = append(names, Name{Check: checklist.Availability, Kind: string(liveness.NoCommit)})

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
@@ -75,7 +75,7 @@ func (p Part) OnlyWrongAnswers() bool {
 // MayBreakLog reports whether the first symptom is a violation of safety that any bug of elections or replication can cause. A stale read
 // and the last words of a node name a bug of their own.
 func MayBreakLog(symptoms failure.Failure) bool {
-	isStaleRead := func(s failure.Symptom) bool { return s.Diagnosed().Class() == diagnosis.StaleRead }
+	isStaleRead := func(s failure.Symptom) bool { return s.Diagnosed().Class() == anomaly.StaleRead }
 	first := symptoms[0]
 	endsNode := isPanic(first) || first.Check.Name == healed
 

@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/harness/monitoring"
 )
 
@@ -110,7 +110,7 @@ func TestGracefulExitsAreOneFindingWhateverTheyLoggedLast(t *testing.T) {
 		var r verdict.Result
 		r.Verdict = verdict.Fail
 		r.Checks = []verdict.Check{{Name: healed, Verdict: verdict.Fail}}
-		r.Exits = []diagnosis.Exit{{Node: "n1", Line: line, Graceful: true}}
+		r.Exits = []logs.Exit{{Node: "n1", Line: line, Graceful: true}}
 		add(&set, failure.Of(r))
 	}
 

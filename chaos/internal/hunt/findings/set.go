@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/hunt/failure"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/internal/sets"
 )
 
@@ -140,7 +140,7 @@ func (s *Set[V]) heirOf(f *Finding[V], variant V) (heir V, found bool) {
 	}
 
 	for _, loss := range s.Findings {
-		if f.Symptom != ReplicasDiffer || failure.Parse(loss.Symptom).Diagnosed() != diagnosis.LostWrite {
+		if f.Symptom != ReplicasDiffer || failure.Parse(loss.Symptom).Diagnosed() != anomaly.LostWrite {
 			continue
 		}
 		for _, other := range loss.Ranked() {

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 )
 
 func failing(check string) (run verdict.Result) {
@@ -38,9 +39,9 @@ func TestAFindingThatFitsManyBugsAcceptsOnlyTheErrorsThatItLists(t *testing.T) {
 	stall.Stalls = []liveness.Stall{{Check: checklist.Availability, Symptom: liveness.NoCommit, State: "leader"}}
 	stall.Stalls[0].To = 5 * time.Second
 	staleRead := failing("linearizable")
-	staleRead.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.StaleRead), At: 5 * time.Second}}
+	staleRead.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.StaleRead), At: 5 * time.Second}}
 	exit := failing(checklist.Healed)
-	exit.Exits = []diagnosis.Exit{{Node: "n1", Code: 139, At: 5 * time.Second}}
+	exit.Exits = []logs.Exit{{Node: "n1", Code: 139, At: 5 * time.Second}}
 
 	for check, run := range map[string]verdict.Result{
 		"availability: no-commit (leader)": stall, "availability": stall, "linearizable: stale-read": staleRead, "everything healed: exit code 139": exit,
@@ -52,7 +53,7 @@ func TestAFindingThatFitsManyBugsAcceptsOnlyTheErrorsThatItLists(t *testing.T) {
 			}
 
 			noisy := run
-			noisy.LoggedErrors = []diagnosis.LoggedError{{Words: "the queue is closed", At: time.Second}, {Words: "a later error", At: time.Minute}}
+			noisy.LoggedErrors = []logs.LoggedError{{Words: "the queue is closed", At: time.Second}, {Words: "a later error", At: time.Minute}}
 			for errors, want := range map[string]bool{"[]": false, "[the queue]": false, "[the queue is closed]": true, "['the queue *']": true} {
 				if accepts(t, version, field+", errors: "+errors, noisy) != want {
 					t.Errorf("%s %s with the errors %s: want %t", version, check, errors, want)
@@ -65,7 +66,7 @@ func TestAFindingThatFitsManyBugsAcceptsOnlyTheErrorsThatItLists(t *testing.T) {
 func TestAFindingWithAMessageOfTheStoreListsNoErrors(t *testing.T) {
 	run := failing(checklist.Availability)
 	run.Stalls = []liveness.Stall{{Check: checklist.Availability, Symptom: liveness.NoCommit, State: "leader", Errors: []string{"a"}}}
-	run.LoggedErrors = []diagnosis.LoggedError{{Words: "a"}, {Words: "c"}}
+	run.LoggedErrors = []logs.LoggedError{{Words: "a"}, {Words: "c"}}
 
 	for words, want := range map[string]bool{"a": true, "b": false} {
 		if accepts(t, "version: 3", "check: 'availability: no-commit: "+words+"'", run) != want {
@@ -115,10 +116,10 @@ func TestAnErrorWithANumberIsRefusedBecauseItCanNeverMatch(t *testing.T) {
 
 func TestOnlyAnOldFindingForAStaleReadAcceptsAMissedWrite(t *testing.T) {
 	run := failing("linearizable")
-	run.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite), At: time.Second}}
+	run.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.MissedWrite), At: time.Second}}
 
-	for kind, inLatest := range map[diagnosis.Symptom]bool{
-		diagnosis.StaleRead: false, diagnosis.FollowerRead: false, diagnosis.MissedWrite: true, diagnosis.LostWrite: true,
+	for kind, inLatest := range map[anomaly.Symptom]bool{
+		anomaly.StaleRead: false, anomaly.FollowerRead: false, anomaly.MissedWrite: true, anomaly.LostWrite: true,
 	} {
 		for _, version := range versions {
 			want := inLatest || version != "version: 5"
@@ -131,10 +132,10 @@ func TestOnlyAnOldFindingForAStaleReadAcceptsAMissedWrite(t *testing.T) {
 
 func TestWhatAcceptedAMissedWriteAcceptsAStaleReadWithoutARole(t *testing.T) {
 	run := failing("linearizable")
-	run.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.StaleRead), At: time.Second}}
+	run.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(anomaly.StaleRead), At: time.Second}}
 
-	for kind, want := range map[diagnosis.Symptom]bool{
-		diagnosis.MissedWrite: true, diagnosis.FollowerRead: true, diagnosis.LostWrite: true, diagnosis.Conflict: false,
+	for kind, want := range map[anomaly.Symptom]bool{
+		anomaly.MissedWrite: true, anomaly.FollowerRead: true, anomaly.LostWrite: true, anomaly.Conflict: false,
 	} {
 		for _, version := range versions {
 			if accepts(t, version, "check: 'linearizable: "+string(kind)+"'", run) != want {

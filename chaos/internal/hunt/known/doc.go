@@ -29,7 +29,7 @@
 //
 // A stall, a class of wrong answers or an exit code fits many bugs: see failure.Name.IsClass. Such a finding accepts a symptom only if it lists
 // each error that the nodes have logged until then. An error is the words of its line that are the same in each run: see
-// diagnosis.ErrorsOf. Errors of the network and of a failed disk do not count.
+// logs.ErrorsOf. Errors of the network and of a failed disk do not count.
 //
 // # Versions
 //

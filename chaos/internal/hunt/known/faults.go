@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -104,7 +105,7 @@ func (f Faults) telling() Faults {
 
 // Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
-	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
+	isFormerlyApart := !f.Complete && s.Diagnosed() == anomaly.DeposedWrite && f.Check != s.Name() // from other lost writes
 	mayBeOtherBug := failure.Parse(f.Check).LacksFunction(s) || len(f.Unlisted(s.ErrorsIn(run))) > 0
 	mayBeLoss := f.Strict && MayHideLoss(f.Check, s.Diagnosed())
 	if f.OnlyHit() || !f.names(s) || isFormerlyApart || mayBeOtherBug || mayBeLoss {
@@ -121,15 +122,15 @@ func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 }
 
 // MayHideLoss reports whether a check accepts no lost write, and a symptom that it could explain may be one.
-func MayHideLoss(check string, symptom diagnosis.Symptom) bool {
+func MayHideLoss(check string, symptom anomaly.Symptom) bool {
 	accepted := failure.Parse(check).Diagnosed()
-	return symptom == diagnosis.MissedWrite && accepted.Explains(symptom) && !accepted.Loses()
+	return symptom == anomaly.MissedWrite && accepted.Explains(symptom) && !accepted.Loses()
 }
 
 // names reports whether a symptom is, or may be, that of the finding. A stale read without a role may have any bug behind it that explains
 // a missed write, which is what 850a38b5 and earlier call it.
 func (f Finding) names(s failure.Symptom) bool {
-	mayExplainRead := s.Diagnosed() == diagnosis.StaleRead && failure.Parse(f.Check).Diagnosed().Explains(diagnosis.MissedWrite)
+	mayExplainRead := s.Diagnosed() == anomaly.StaleRead && failure.Parse(f.Check).Diagnosed().Explains(anomaly.MissedWrite)
 	return mayExplainRead || failure.Compare(f.Check, s) >= failure.Vaguer
 }
 

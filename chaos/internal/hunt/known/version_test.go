@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 )
 
 func TestOnlyAFileWithoutAVersionTakesEachChainForAPartition(t *testing.T) {
@@ -54,7 +54,7 @@ func TestOnlyAnOlderFileCountsTheFaultsAfterAnExit(t *testing.T) {
 	var run verdict.Result
 	run.Verdict = verdict.Fail
 	run.Checks = []verdict.Check{{Name: verdict.HealedCheck, Verdict: verdict.Fail}}
-	run.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn", At: 2 * time.Second}}
+	run.Exits = []logs.Exit{{Node: "n1", Line: "the log is torn", At: 2 * time.Second}}
 	run.Faults = []fault.Record{
 		{Fault: fault.Fault{Kind: fault.Crash}, From: time.Second},
 		{Fault: fault.Fault{Kind: fault.Pause}, From: 3 * time.Second},

@@ -3,7 +3,7 @@
 package checklist
 
 import (
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/internal/harness/monitoring"
 )
 
@@ -63,10 +63,10 @@ const (
 type Check struct {
 	Name     string
 	Class    string
-	Excuse   Failure           // decides which causes can excuse a FAIL
-	Symptom  diagnosis.Symptom // empty if package diagnosis has none for it
-	Headline string            // of a report, unless the diagnosis has a title
-	FailsIf  string            // its row in the manual
+	Excuse   Failure         // decides which causes can excuse a FAIL
+	Symptom  anomaly.Symptom // empty if package diagnosis has none for it
+	Headline string          // of a report, unless the diagnosis has a title
+	FailsIf  string          // its row in the manual
 }
 
 // All returns the table.
@@ -86,32 +86,32 @@ var all = []Check{
 	{Name: LogOrder, Class: Safety, Excuse: Wrong,
 		Headline: "A reply contradicts the order of the log.",
 		FailsIf:  "the log positions that the system reports contradict what clients saw"},
-	{Name: string(monitoring.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoLeaders,
+	{Name: string(monitoring.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: anomaly.TwoLeaders,
 		Headline: "Two nodes were leaders in the same term.",
 		FailsIf:  "two nodes are leaders in the same term (split brain)"},
-	{Name: string(monitoring.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.CommitFell,
+	{Name: string(monitoring.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: anomaly.CommitFell,
 		Headline: "A node's commit index decreased.",
 		FailsIf:  "a node's commit index decreases without a restart"},
-	{Name: string(monitoring.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TermFell,
+	{Name: string(monitoring.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: anomaly.TermFell,
 		Headline: "A node's term decreased.",
 		FailsIf: "a node reports a lower term than before, twice in a row. A restart, a failed status request or the fault `leave` in " +
 			"between is tolerated"},
-	{Name: string(monitoring.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoVotes,
+	{Name: string(monitoring.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: anomaly.TwoVotes,
 		Headline: "A node forgot its vote.",
 		FailsIf: "a node voted for a term's leader, but later reports no vote or a different one for that term. Needs `vote` in the " +
 			"status"},
-	{Name: string(monitoring.CommittedKept), Class: Safety, Excuse: Wrong, Symptom: diagnosis.LostEntry,
+	{Name: string(monitoring.CommittedKept), Class: Safety, Excuse: Wrong, Symptom: anomaly.LostEntry,
 		Headline: "Committed entries are missing from a log.",
 		FailsIf: "a process truncates entries that it had committed, or a leader's log ends before an index that was committed in " +
 			"an earlier term. Needs `commit` and `last_index`"},
-	{Name: Majority, Class: Safety, Excuse: Wrong, Symptom: diagnosis.NoMajority,
+	{Name: Majority, Class: Safety, Excuse: Wrong, Symptom: anomaly.NoMajority,
 		Headline: "A leader committed an entry without a majority.",
 		FailsIf: "a leader commits an index that at least half of its voters still lack a moment later. " +
 			"Needs `commit` and `last_index`"},
-	{Name: string(monitoring.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: diagnosis.Diverged,
+	{Name: string(monitoring.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: anomaly.Diverged,
 		Headline: "Two replicas have different data at the same index.",
 		FailsIf:  "two nodes have different states at the same index"},
-	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: diagnosis.Diverged,
+	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: anomaly.Diverged,
 		Headline: "Two replicas ended up with different data.",
 		FailsIf:  "the local copies of two nodes, as read by `peek`, still differ after `--converge-within`"},
 	{Name: Members, Class: Safety, Excuse: Wrong,
@@ -121,19 +121,19 @@ var all = []Check{
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
 		FailsIf:  "a reply reports an internal error; for raftd, also any reply or Go client result that the API rules out"},
-	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
+	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: anomaly.Crashed,
 		Headline: "A node reported a bug in its log.",
 		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an uncaught exception, and " +
 			"[no fault explains it](#panics-in-logs)"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
-	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: diagnosis.Crashed,
+	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: anomaly.Crashed,
 		FailsIf: "a node [exits](#exits) unexpectedly, even if a restart policy brings it back; " +
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		FailsIf: "the run leaves containers or processes behind"},
-	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: diagnosis.Stalled,
+	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: anomaly.Stalled,
 		Headline: "The system did not serve its clients in time.",
 		FailsIf: "a connected majority breaks the [rule of progress](#the-rule-of-progress): for longer than the time limit, it has no " +
 			"leader, serves no write or no read, or refuses a command, or a follower is stuck"},
@@ -141,10 +141,10 @@ var all = []Check{
 		Headline: "A node broke a documented guarantee of availability or expiry.",
 		FailsIf: "a node of raftd fails a request that [its API](../../../node/API.md#availability) guarantees, a key expires late, or the run " +
 			"has a liveness warning; in real time, the failures must last"},
-	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: diagnosis.Stalled,
+	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: anomaly.Stalled,
 		Headline: "The nodes did not converge in time after the last heal.",
 		FailsIf:  "the nodes do not reach the same applied index in time after all faults are healed, even if clients are served"},
-	{Name: FinalReads, Class: Recovery, Excuse: Finals, Symptom: diagnosis.Stalled,
+	{Name: FinalReads, Class: Recovery, Excuse: Finals, Symptom: anomaly.Stalled,
 		Headline: "A node served no reads after the last heal.",
 		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if [only the leader " +
 			"serves](client.md#the-outcome)"},

@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/flat"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
@@ -52,7 +52,7 @@ func (j *judge) checkApplication() {
 	j.add(checklist.Coverage, j.checkInjected)
 	j.checkEnvironment()
 
-	for _, e := range diagnosis.Exceptions(j.logTexts()) { // a framework prints those that a handler has not caught, and goes on
+	for _, e := range logs.Exceptions(j.logTexts()) { // a framework prints those that a handler has not caught, and goes on
 		j.addWarning(warning{text: "an exception in the log of " + e.String(), kind: e.Node + ": " + kindOf(e.Line)})
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/panics"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/linearizability"
 )
 
@@ -56,10 +56,10 @@ func firstOfEachKind(node string, all []panics.Report) (bugs []Bug) {
 }
 
 // bugsOf returns Result.Bugs, without the reports for which an exit stands.
-func bugsOf(logs []nodeLog, exits ...diagnosis.Exit) (bugs []Bug) {
-	for _, log := range logs {
+func bugsOf(all []nodeLog, exits ...logs.Exit) (bugs []Bug) {
+	for _, log := range all {
 		for _, b := range log.reports {
-			standsForIt := func(exit diagnosis.Exit) bool { return exit.IsSymptom() && exit.HasReason(b.Node, b.Line) }
+			standsForIt := func(exit logs.Exit) bool { return exit.IsSymptom() && exit.HasReason(b.Node, b.Line) }
 			if b.Kind != "" && !slices.ContainsFunc(bugs, b.isLike) && !slices.ContainsFunc(exits, standsForIt) {
 				bugs = append(bugs, b)
 			}

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/panics"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/linearizability"
 )
 
@@ -48,7 +48,7 @@ func TestAnExitStandsForItsOwnReportUnlessThatIsOfGo(t *testing.T) {
 		log  string
 		want int
 	}{{rustPanic, 0}, {"panic: no entry\n", 1}, {"AssertionError: other\n" + rustPanic, 1}} {
-		got := bugsOf([]nodeLog{{reports: firstOfEachKind("n1", panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
+		got := bugsOf([]nodeLog{{reports: firstOfEachKind("n1", panics.Find(c.log))}}, logs.ExitOf("n1", c.log))
 		if len(got) != c.want {
 			t.Errorf("got %q from %q", got, c.log)
 		}

@@ -9,8 +9,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
@@ -19,7 +19,7 @@ import (
 
 // checkHealed checks after the last heal that every node runs and that every heal succeeded. If a process ended by itself, the
 // verdict is Fail. If a signal ended the process, or a heal failed, the store may not be to blame, so the verdict is Unknown.
-func checkHealed(h record.Healed, exits ...diagnosis.Exit) Check {
+func checkHealed(h record.Healed, exits ...logs.Exit) Check {
 	c := Check{Verdict: Pass, Looked: humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
 	if len(h.Nodes) == 0 { // an application has a check for each service
 		c.Looked = "the result of each heal"

@@ -10,18 +10,19 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
-// diagnosed returns the record without its logs, as package diagnosis needs it.
-func (j *judge) diagnosed() diagnosis.Run {
-	return diagnosis.Run{Operations: j.History.Operations, Samples: j.Samples, Timeline: *j.timeline()}
+// diagnosed returns the record without its logs, as package anomaly needs it.
+func (j *judge) diagnosed() anomaly.Run {
+	return anomaly.Run{Operations: j.History.Operations, Samples: j.Samples, Timeline: *j.timeline()}
 }
 
 func (j *judge) logTexts() map[string]string {
@@ -32,8 +33,8 @@ func (j *judge) logTexts() map[string]string {
 	return texts
 }
 
-func asDiagnosed(e exits.Judged) diagnosis.Exit {
-	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function, Calls: e.Calls}
+func asDiagnosed(e exits.Judged) logs.Exit {
+	return logs.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function, Calls: e.Calls}
 }
 
 // firstExits returns the first exit with this verdict for each node, reason and exit code.
@@ -87,7 +88,7 @@ func (j *judge) lastLook() (h record.Healed) {
 }
 
 // exits returns Result.Exits.
-func (j *judge) exits() (all []diagnosis.Exit) {
+func (j *judge) exits() (all []logs.Exit) {
 	for _, e := range j.crashes() {
 		all = append(all, asDiagnosed(e))
 	}
@@ -95,12 +96,12 @@ func (j *judge) exits() (all []diagnosis.Exit) {
 }
 
 // unrecordedExits returns the dead nodes that only the last look shows.
-func (j *judge) unrecordedExits() (all []diagnosis.Exit) {
-	logs := j.logTexts()
+func (j *judge) unrecordedExits() (all []logs.Exit) {
+	texts := j.logTexts()
 	for _, n := range j.lastLook().Nodes {
 		verdict, _ := Survived(n)
 		if verdict == Fail {
-			exit := diagnosis.ExitOf(n.Node, logs[n.Node])
+			exit := logs.ExitOf(n.Node, texts[n.Node])
 			exit.Code = n.Process.Exit
 			exit.Graceful = exit.Code == 0
 			all = append(all, exit)
@@ -220,8 +221,8 @@ func warningKind(e exits.Judged) string {
 }
 
 // timeOfDeath has no end, because the lab does not rely on a node that has ended by itself.
-func (j *judge) timeOfDeath(exit diagnosis.Exit) control.Interval {
-	return control.Interval{From: cmp.Or(exit.At, j.diagnosed().LastAnswer(exit.Node)), To: math.MaxInt64 / 2}
+func (j *judge) timeOfDeath(exit logs.Exit) control.Interval {
+	return control.Interval{From: cmp.Or(exit.At, j.LastAnswer(exit.Node)), To: math.MaxInt64 / 2}
 }
 
 // deaths returns the timeOfDeath of each exit.

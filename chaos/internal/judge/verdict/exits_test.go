@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
@@ -67,7 +67,7 @@ func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
 	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}}
 
 	got := Judge(t.Context(), r)
-	want := []diagnosis.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}
+	want := []logs.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}
 	if verdictOf(got, HealedCheck).Verdict != Fail || !reflect.DeepEqual(got.Exits, want) {
 		t.Errorf("got %+v and %+v", verdictOf(got, HealedCheck), got.Exits)
 	}
@@ -105,7 +105,7 @@ func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
 		}
 
 		end := exits.Judged{Exit: exits.Exit{Node: "n1"}, Verdict: c.exit}
-		end.Line, end.Reports = diagnosis.LastWords(c.log)
+		end.Line, end.Reports = logs.LastWords(c.log)
 		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, diskError, end).logs, "")
 		if got.Verdict != c.want {
 			t.Errorf("%q, %s: got %+v", c.log, c.exit, got)

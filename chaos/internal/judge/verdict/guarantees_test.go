@@ -22,11 +22,11 @@ func (c *cluster) guaranteed(backend string) Check {
 }
 
 // saying gives each failed operation an error.
-func saying(text string) func(*record.Record) {
+func marked(marks linearizability.Marks) func(*record.Record) {
 	return func(r *record.Record) {
 		for i, op := range r.History.Operations {
 			if op.Outcome != linearizability.OK {
-				r.History.Operations[i].Error = text
+				r.History.Operations[i].Marks = marks
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func TestEachConnectedNodeMustServe(t *testing.T) {
 	}{
 		"all serve":                        {healthy(t), Pass, Pass},
 		"one failure without a fault":      {healthy(t).with(once(20, "n2")), Fail, Pass},
-		"the client has provoked it":       {healthy(t).with(once(20, "n2")).with(saying(control.Provoked)), Pass, Pass},
+		"the client has provoked it":       {healthy(t).with(once(20, "n2")).with(marked(linearizability.Marks{Provoked: true})), Pass, Pass},
 		"an isolated node fails":           {healthy(t).inject("partition n1").with(failing(troubled, "n1")), Pass, Pass},
 		"it fails a stale read":            {healthy(t).inject("partition n1").with(once(20, "n1")).with(staleReads), Fail, Pass},
 		"the majority elects a leader":     {healthy(t).inject("partition n1").with(once(12, "n2")), Pass, Pass},
@@ -59,10 +59,10 @@ func TestEachConnectedNodeMustServe(t *testing.T) {
 		"a node recovers in time":          {healthy(t).inject("pause n2").with(failing(fromSecond(10, 53), "n2")), Pass, Pass},
 		"a node stays out of service":      {healthy(t).inject("pause n2").with(failing(fromSecond(10, 61), "n2")), Fail, Fail},
 		"slow links explain any failure":   {healthy(t).inject("delay n3").with(failing(troubled, "n2")), Pass, Pass},
-		"an idle connection was dead":      {healthy(t).inject("power-cut n2").with(once(60, "n2")).with(saying("no complete reply")), Pass, Pass},
+		"an idle connection was dead":      {healthy(t).inject("power-cut n2").with(once(60, "n2")).with(marked(linearizability.Marks{NoReply: true})), Pass, Pass},
 		"a power cut takes longer":         {healthy(t).inject("power-cut n2").with(once(58, "n2")), Pass, Pass},
 		"a handover fails a request":       {healthy(t).inject("crash n1 signal=TERM").with(once(10, "n2")), Fail, Pass},
-		"a handover is the stated refusal": {healthy(t).inject("crash n1 signal=TERM").with(once(10, "n2")).with(saying("transferring")), Fail, Fail},
+		"a handover is the stated refusal": {healthy(t).inject("crash n1 signal=TERM").with(once(10, "n2")).with(marked(linearizability.Marks{Handover: true})), Fail, Fail},
 	} {
 		for backend, want := range map[string]Verdict{"virtual": c.virtual, "docker": c.docker} {
 			got := c.run.guaranteed(backend)
@@ -74,7 +74,7 @@ func TestEachConnectedNodeMustServe(t *testing.T) {
 }
 
 func TestALivenessWarningFailsAStoreWithGuarantees(t *testing.T) {
-	run := healthy(t).with(failing(troubled, "n2")).with(saying(control.Provoked))
+	run := healthy(t).with(failing(troubled, "n2")).with(marked(linearizability.Marks{Provoked: true}))
 	if got := run.guaranteed("docker"); got.Verdict != Fail {
 		t.Errorf("got %s, want FAIL", got.Verdict)
 	}

@@ -1,8 +1,9 @@
 package verdict
 
 import (
+	"raftlab/chaos/internal/judge/anomaly"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
-	"raftlab/chaos/internal/story/diagnosis"
 )
 
 // identify adds to a failed run what tells its bugs from others.
@@ -11,7 +12,7 @@ func (j *judge) identify() {
 	for _, e := range j.ends {
 		lastLines = append(lastLines, e.Line)
 	}
-	j.result.Exits = diagnosis.WithRoutine(j.result.Exits, lastLines, j.logTexts())
+	j.result.Exits = logs.WithRoutine(j.result.Exits, lastLines, j.logTexts())
 
 	run := j.diagnosed()
 	run.Logs = map[string][]records.LogLine{}
@@ -23,8 +24,8 @@ func (j *judge) identify() {
 		run.Logs[log.Node] = records.Lines(log.Text, log.Times, j.History.Header.Started)
 	}
 
-	j.result.LoggedErrors = diagnosis.ErrorsOf(run.Logs, j.result.Exits, reports)
+	j.result.LoggedErrors = logs.ErrorsOf(run.Logs, j.result.Exits, reports)
 	for i, s := range j.result.Stalls {
-		j.result.Stalls[i] = diagnosis.Identify(run, s, j.result.Exits)
+		j.result.Stalls[i] = anomaly.Identify(run, s, j.result.Exits)
 	}
 }

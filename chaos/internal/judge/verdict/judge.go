@@ -14,13 +14,14 @@ import (
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
+	"raftlab/linearizability/loss"
 )
 
 // AssertionsCheck is the name of the check whose failure Result.Violated describes.
@@ -109,7 +110,7 @@ func Judge(ctx context.Context, r record.Record) Result {
 	}
 
 	if s.Verdict != Pass && r.Application == nil {
-		s.Exceptions = diagnosis.Exceptions(j.logTexts())
+		s.Exceptions = logs.Exceptions(j.logTexts())
 		j.identify()
 	}
 
@@ -205,7 +206,7 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 
 	if f.Report != nil {
 		j.result.Linearizable = *f.Report
-		j.result.Missed = MissedWrites(*checked, ops)
+		j.result.Missed = loss.MissedWrites(*checked, ops)
 		if text := j.result.Missed.String(); text != "" {
 			f.Reason += "; " + text
 		}

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
+	"raftlab/linearizability/loss"
 )
 
 // Moment says from when on the record of a run proves a violation. A check has one for each kind of violation that it tells apart. A long
@@ -55,25 +56,25 @@ func (j *judge) noteFinding(ctx context.Context, check string, f linearizability
 }
 
 // diagnose returns the symptoms of a failed history of registers. If the run does not tell them apart, it returns the first violation.
-func (j *judge) diagnose(ctx context.Context, report linearizability.Report) []diagnosis.Violation {
-	named := diagnosis.Separate(ctx, j.diagnosed(), report)
+func (j *judge) diagnose(ctx context.Context, report linearizability.Report) []anomaly.Violation {
+	named := anomaly.Separate(ctx, j.diagnosed(), report)
 	if len(named) > 0 {
 		return named
 	}
 
-	first, found := diagnosis.Earliest(ctx, j.diagnosed(), report)
+	first, found := anomaly.Earliest(ctx, j.diagnosed(), report)
 	if !found {
 		return nil
 	}
-	return []diagnosis.Violation{first}
+	return []anomaly.Violation{first}
 }
 
 // examples returns the moments that may stand for a failed history of registers: its lost writes if it has any, and otherwise the
-// violations that package diagnosis has found.
+// violations that package anomaly has found.
 func (j *judge) examples(check string, report linearizability.Report) []Moment {
 	all := sets.Filter(j.result.Moments, func(m Moment) bool { return m.Check == check })
 	named := sets.Filter(all, func(m Moment) bool { return m.Kind != "" })
-	losses := sets.Filter(named, func(m Moment) bool { return diagnosis.Symptom(m.Kind).Loses() })
+	losses := sets.Filter(named, func(m Moment) bool { return anomaly.Symptom(m.Kind).Loses() })
 
 	switch {
 	case len(losses) > 0:
@@ -82,7 +83,7 @@ func (j *judge) examples(check string, report linearizability.Report) []Moment {
 		return named
 	}
 
-	lost := MissedWrites(report, j.History.Operations).Lost
+	lost := loss.MissedWrites(report, j.History.Operations).Lost
 	if len(lost) == 0 {
 		return all
 	}

@@ -6,11 +6,12 @@ import (
 
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
+	"raftlab/linearizability/loss"
 )
 
 // Result is a judged run. Its method Violations says what has failed. The run directory contains it as run.json (the Summary) and check.json (the other fields).
@@ -22,7 +23,7 @@ type Result struct {
 	LeaderHidden bool // true if the system does not report its leader
 	Linearizable linearizability.Report
 	LogOrder     linearizability.LogOrderReport
-	Missed       Missed            // what became of the acknowledged writes that reads have missed
+	Missed       loss.Missed       // what became of the acknowledged writes that reads have missed
 	Evidence     judging.Result    // of the checkers of the history; check.json contains only its violations
 	Cause        *judging.Cause    // the anomaly of transactions that broke the isolation level
 	Violated     map[string]string // see Assertions.Violations
@@ -36,11 +37,11 @@ type Result struct {
 	// or a slow container engine has kept the majority away. It is zero unless the run had a fault outside of a plan.
 	FirstWrite time.Duration
 
-	Stalls     []liveness.Stall      // the first violation of the rule of progress with each symptom
-	Exits      []diagnosis.Exit      // the nodes that have ended by themselves
-	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
+	Stalls     []liveness.Stall // the first violation of the rule of progress with each symptom
+	Exits      []logs.Exit      // the nodes that have ended by themselves
+	Exceptions []logs.Exception // in the logs of a cluster, unless the run has passed
 
-	LoggedErrors []diagnosis.LoggedError // likewise
+	LoggedErrors []logs.LoggedError // likewise
 
 	LastLines []string // of the services whose exits are not declared; no file has them
 
@@ -58,7 +59,7 @@ type checks struct {
 	Linearizable linearizability.Report         `json:"linearizable"`
 	LogOrder     linearizability.LogOrderReport `json:"log_order"`
 	Observed     monitoring.Observed            `json:"observed"`
-	Missed
+	loss.Missed
 	Violation  *judging.Violation                 `json:"violation,omitempty"`
 	Violations map[linearizability.Pattern]int    `json:"violations,omitempty"`
 	Sentences  map[linearizability.Pattern]string `json:"sentences,omitempty"`
@@ -67,10 +68,10 @@ type checks struct {
 	Bugs       []Bug                              `json:"bugs,omitempty"`
 	Errors     map[string]string                  `json:"server_errors,omitempty"`
 	Moments    []Moment                           `json:"moments,omitempty"`
-	Exits      []diagnosis.Exit                   `json:"exits,omitempty"`
-	Exceptions []diagnosis.Exception              `json:"exceptions,omitempty"`
+	Exits      []logs.Exit                        `json:"exits,omitempty"`
+	Exceptions []logs.Exception                   `json:"exceptions,omitempty"`
 	Stalls     []liveness.Stall                   `json:"stalls,omitempty"`
-	Logged     []diagnosis.LoggedError            `json:"logged_errors,omitempty"`
+	Logged     []logs.LoggedError                 `json:"logged_errors,omitempty"`
 }
 
 // Write writes run.json and check.json.

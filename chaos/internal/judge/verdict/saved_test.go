@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/story/diagnosis"
 )
 
 // The runs in testdata/saved pin the judge: one for each classic bug, and one on each side of each excuse. write.sh there writes them.
@@ -190,7 +190,7 @@ func TestTheLineThatARunPrintsAcceptsItsEnd(t *testing.T) {
 
 func TestTheReasonAndTheFirstKeyShowTheViolationOfTheHeadline(t *testing.T) {
 	r := Judge(t.Context(), savedRecord(t, "classic-figure-8"))
-	i := slices.IndexFunc(r.Moments, func(m Moment) bool { return diagnosis.Symptom(m.Kind).Loses() })
+	i := slices.IndexFunc(r.Moments, func(m Moment) bool { return anomaly.Symptom(m.Kind).Loses() })
 	if i < 0 {
 		t.Fatalf("no write was lost: %s", r.Reason)
 	}

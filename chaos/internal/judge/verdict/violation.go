@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/linearizability"
 )
 
@@ -24,21 +25,21 @@ type Violation struct {
 	Moment   Moment // its time is zero if the run does not show when the violation began
 
 	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
-	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
+	Exit  *logs.Exit      // nil unless a node has ended by itself with this kind, or without a reason
 
 	// Uncounted is how long no write had succeeded under a fault that directs the messages, when the Stall began to count.
 	Uncounted time.Duration
 }
 
-// LinearizableCheck is the name of the check whose violations package diagnosis tells apart.
+// LinearizableCheck is the name of the check whose violations package anomaly tells apart.
 const LinearizableCheck = "linearizable"
 
 // Diagnosed returns the kind of a violation in a history of registers, or nothing.
-func (v Violation) Diagnosed() diagnosis.Symptom {
+func (v Violation) Diagnosed() anomaly.Symptom {
 	if v.Check.Name != LinearizableCheck {
 		return ""
 	}
-	return diagnosis.Symptom(v.Kind)
+	return anomaly.Symptom(v.Kind)
 }
 
 // Violations returns at least one violation if the verdict is FAIL, and otherwise none. Those of safety come before long waits, and otherwise
@@ -143,7 +144,7 @@ func (r Result) violationsOf(c Check, hasEvidence bool) []Violation {
 	return []Violation{whole}
 }
 
-// separatedOf returns the violations that package diagnosis has told apart in a history of registers, those with lost writes first.
+// separatedOf returns the violations that package anomaly has told apart in a history of registers, those with lost writes first.
 func (r Result) separatedOf(c Check) []Violation {
 	var losses, others []Violation
 	for _, m := range r.Moments {
@@ -159,7 +160,7 @@ func (r Result) separatedOf(c Check) []Violation {
 
 	onlyFinalReadsShowLoss := len(others) > 0 && len(losses) == 0 && len(r.Missed.Lost) > 0
 	if onlyFinalReadsShowLoss {
-		losses = []Violation{{Check: c, Kind: string(diagnosis.LostWrite), Reason: c.Name + ": " + c.Reason}}
+		losses = []Violation{{Check: c, Kind: string(anomaly.LostWrite), Reason: c.Name + ": " + c.Reason}}
 	}
 	return append(losses, others...)
 }
@@ -167,12 +168,12 @@ func (r Result) separatedOf(c Check) []Violation {
 // failsByExit reports whether the reason of a dead node is a violation of the run.
 func (r Result) failsByExit() bool {
 	failed := func(c Check) bool { return c.Name == HealedCheck && c.Verdict == Fail }
-	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, diagnosis.Exit.IsSymptom)
+	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, logs.Exit.IsSymptom)
 }
 
 // kindsOfExits returns a kind for each reason of dead nodes, and then the whole check, which stands for the first exit without a word. A
 // panic of Go has a check of its own.
-func kindsOfExits(whole Violation, exits []diagnosis.Exit) (kinds []Violation) {
+func kindsOfExits(whole Violation, exits []logs.Exit) (kinds []Violation) {
 	for _, exit := range exits {
 		v := Violation{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
 		v.Reason = humanize.Printable(v.Check.Name + ": " + exit.Node + " exited unexpectedly after logging: " + exit.Line)

@@ -11,10 +11,12 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 // diagnose explains the violation of a cluster.
@@ -121,7 +123,7 @@ func (r Run) stallOf(v verdict.Violation) *liveness.Stall {
 }
 
 // exitOf returns the exit of the node that a violation is about, or nil. A report in a log may be the last words of its node.
-func (r Run) exitOf(v verdict.Violation) *diagnosis.Exit {
+func (r Run) exitOf(v verdict.Violation) *logs.Exit {
 	if v.Exit != nil {
 		return v.Exit
 	}
@@ -143,7 +145,7 @@ func (r Run) wrongReply(v verdict.Violation) verdict.Moment {
 
 	failing := r.Linearizable.Failing()
 	first := failing[0]
-	lost := verdict.MissedWrites(r.Linearizable, r.History.Operations).Lost
+	lost := loss.MissedWrites(r.Linearizable, r.History.Operations).Lost
 	for _, k := range slices.Backward(failing) {
 		if v.Diagnosed().Loses() && slices.Contains(lost, k.Key) {
 			first = k

@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 // lostLabel begins the answer to the first question after a FAIL: were acknowledged writes lost?
 const lostLabel = "lost writes"
 
 // lostRegisters answers for registers. `proven` means that the first violation itself shows a lost write.
-func (r Run) lostRegisters(missed verdict.Missed, proven bool) Fact {
+func (r Run) lostRegisters(missed loss.Missed, proven bool) Fact {
 	final := map[string]bool{}
 	for _, op := range r.History.Operations {
 		final[op.Key] = final[op.Key] || op.Phase == harness.FinalReads && op.Outcome == linearizability.OK

@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 // Story explains the verdict in words, at the top of the report.
@@ -61,7 +62,7 @@ func (r Run) headline(e linearizability.Explanation) string {
 		switch {
 		case ops[1].Outcome != linearizability.OK:
 			return "A read missed a value that a client had already seen."
-		case verdict.Confirmed(diagnosis.Settled(r.History.Operations), ops[0], ops[1]):
+		case loss.Confirmed(loss.Settled(r.History.Operations), ops[0], ops[1]):
 			return lostWrite
 		}
 	}
@@ -163,7 +164,7 @@ func (r Run) NotJudged() string {
 func (r Run) violation(v verdict.Violation) Story {
 	m := v.Moment
 	failing := r.Linearizable.Failing()
-	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
+	missed := loss.MissedWrites(r.Linearizable, r.History.Operations)
 	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.contradiction(m.Explanation)}
 
 	loses := func(v verdict.Violation) bool { return v.Diagnosed().Loses() }

@@ -58,7 +58,7 @@ type Stall struct {
 	// Refused means that the writes of NoCommit were refused, although the majority had a leader.
 	Refused bool `json:"refused,omitempty"`
 
-	// The next fields tell bugs apart: see diagnosis.Identify.
+	// The next fields tell bugs apart: see anomaly.Identify.
 	State  string   `json:"state,omitempty"`  // the role of the stuck node, or the refused command
 	Error  string   `json:"error,omitempty"`  // the words of the log line that names the stall
 	Errors []string `json:"errors,omitempty"` // those of each error line around it

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/harness/control"
@@ -77,7 +77,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 func lastWords(ctx context.Context, c harness.Cluster, node string) string {
 	var log strings.Builder
 	_ = c.Log(ctx, node, &log) // the exit code still helps
-	line, _ := diagnosis.LastWords(log.String())
+	line, _ := logs.LastWords(log.String())
 	if line == "" {
 		return ""
 	}

@@ -2,6 +2,8 @@ package diagnosis
 
 import (
 	"slices"
+
+	"raftlab/chaos/internal/judge/anomaly"
 )
 
 // causesMax limits the causes of one violation.
@@ -35,61 +37,61 @@ func (b bug) because(seen string) Cause {
 
 // rule says that a cause is likely if a violation has one of the symptoms, all clues of `with`, and none of `without`.
 type rule struct {
-	symptoms      []Symptom
-	with, without clue
+	symptoms      []anomaly.Symptom
+	with, without anomaly.Clue
 	cause         bug
 	seen          string // the symptom and the clues in words
 }
 
-func of(symptoms ...Symptom) []Symptom { return symptoms }
+func of(symptoms ...anomaly.Symptom) []anomaly.Symptom { return symptoms }
 
 var (
 	// damage is how a committed entry that is gone or replaced can show.
-	damage = of(LostWrite, MissedWrite, Conflict, Diverged, LostEntry)
+	damage = of(anomaly.LostWrite, anomaly.MissedWrite, anomaly.Conflict, anomaly.Diverged, anomaly.LostEntry)
 	// election adds the symptoms of a term with two leaders.
-	election = slices.Concat(damage, of(TwoLeaders, TwoVotes))
+	election = slices.Concat(damage, of(anomaly.TwoLeaders, anomaly.TwoVotes))
 	// loss adds the symptoms that have bugs of their own, but can follow from a replaced entry too.
-	loss = slices.Concat(damage, of(DeposedWrite, RefusedWrite))
+	losses = slices.Concat(damage, of(anomaly.DeposedWrite, anomaly.RefusedWrite))
 )
 
 // rules is the table of causes. Each row needs a reply, a status or a message that shows the store breaking this rule of Raft. What the lab
 // has injected is no such observation: it may only rule a cause out.
 var rules = []rule{
-	{of(DeposedRead), readsExpired, changedMembers, unsafeLease, "it rejected reads later, while it still considered itself the leader"},
-	{of(DeposedRead), 0, changedMembers | wrongClock, localRead, "it replied after a majority had moved on to a later term"},
-	{of(NewLeaderRead), hadWrite, otherDamage | readWhileCut, earlyRead,
+	{of(anomaly.DeposedRead), readsExpired, anomaly.ChangedMembers, unsafeLease, "it rejected reads later, while it still considered itself the leader"},
+	{of(anomaly.DeposedRead), 0, anomaly.ChangedMembers | anomaly.WrongClock, localRead, "it replied after a majority had moved on to a later term"},
+	{of(anomaly.NewLeaderRead), hadWrite, otherDamage | readWhileCut, earlyRead,
 		"the leader had the write, but missed it before its term's first write"},
-	{of(FollowerRead), 0, otherDamage, followerRead, "a follower missed the write, but returned it later in the same term"},
-	{of(LeaderRead), hadWrite, otherDamage, ackBeforeApply, "the leader missed its own write, but returned it later in the same term"},
-	{of("", MissedWrite), missedOwnWrite, 0, ackBeforeApply, "before any fault, a node missed a write that it had itself acknowledged"},
+	{of(anomaly.FollowerRead), 0, otherDamage, followerRead, "a follower missed the write, but returned it later in the same term"},
+	{of(anomaly.LeaderRead), hadWrite, otherDamage, ackBeforeApply, "the leader missed its own write, but returned it later in the same term"},
+	{of("", anomaly.MissedWrite), missedOwnWrite, 0, ackBeforeApply, "before any fault, a node missed a write that it had itself acknowledged"},
 
-	{loss, ackedAlone, changedMembers | sharedTerm, ackBeforeCommit, "the leader was isolated from the request until the acknowledgement"},
-	{loss, unsentCommit, 0, wrongMatchIndex, "a leader sent a commit index beyond any entry that had reached a follower"},
-	{loss, outdatedWinner, 0, longestLog, "a voter had accepted entries beyond the end of the candidate's log"},
-	{loss, forgotEntries, 0, volatileLog, "after a restart, a node was missing entries that it had accepted"},
-	{loss, truncatedLog, 0, eagerTruncation, "after a late request, a node was missing entries that it had accepted"},
-	{loss, oldCommit, sharedTerm | unsentCommit, oldTermCommit, "a leader advanced its commit index to an entry from an earlier term"},
-	{loss, unmatchedCommit, sharedTerm | brokenRule | restarted | changedMembers, commitPastMatch,
+	{losses, ackedAlone, anomaly.ChangedMembers | sharedTerm, ackBeforeCommit, "the leader was isolated from the request until the acknowledgement"},
+	{losses, unsentCommit, 0, wrongMatchIndex, "a leader sent a commit index beyond any entry that had reached a follower"},
+	{losses, outdatedWinner, 0, longestLog, "a voter had accepted entries beyond the end of the candidate's log"},
+	{losses, forgotEntries, 0, volatileLog, "after a restart, a node was missing entries that it had accepted"},
+	{losses, truncatedLog, 0, eagerTruncation, "after a late request, a node was missing entries that it had accepted"},
+	{losses, oldCommit, sharedTerm | unsentCommit, oldTermCommit, "a leader advanced its commit index to an entry from an earlier term"},
+	{losses, unmatchedCommit, sharedTerm | brokenRule | anomaly.Restarted | anomaly.ChangedMembers, commitPastMatch,
 		"a deposed leader with uncommitted entries got a commit index past the last match"},
 	{damage, stateWentBack, 0, oldSnapshot, "a node's applied index decreased without a restart"},
 
-	{of(RefusedWrite), refusedWhenDeposed, otherDamage, refusalAfterAppend, "the node was the leader at the request, and deposed by the rejection"},
-	{of(DeposedWrite), readableMessages, otherDamage | unmatchedCommit | brokenRule, ackByIndex,
+	{of(anomaly.RefusedWrite), refusedWhenDeposed, otherDamage, refusalAfterAppend, "the node was the leader at the request, and deposed by the rejection"},
+	{of(anomaly.DeposedWrite), readableMessages, otherDamage | unmatchedCommit | brokenRule, ackByIndex,
 		"the node acknowledged the write as it learned of its successor"},
 
-	{of(TwoVotes), forgotVote, 0, volatileVote, "a node reported two votes in one term, across a restart"},
-	{of(TwoVotes), 0, restarted | forgotVote, secondVote, "a node reported two votes in one term, without a restart"},
-	{of(TwoLeaders), votedTwice | forgotVote, 0, volatileVote, "a node granted two votes in one term, across a restart"},
-	{of(TwoLeaders), votedTwice, forgotVote, secondVote, "a node granted two votes in one term, without a restart"},
-	{of(TwoLeaders), countedOldVote, changedMembers, oldVote, "a leader's majority depended on a late vote from an earlier term"},
-	{of(CommitFell), 0, 0, lowerCommit, "a node's reported commit index decreased"},
-	{of(TermFell), 0, restarted, lowerTerm, "a node's reported term decreased without a restart"},
+	{of(anomaly.TwoVotes), forgotVote, 0, volatileVote, "a node reported two votes in one term, across a restart"},
+	{of(anomaly.TwoVotes), 0, anomaly.Restarted | forgotVote, secondVote, "a node reported two votes in one term, without a restart"},
+	{of(anomaly.TwoLeaders), votedTwice | forgotVote, 0, volatileVote, "a node granted two votes in one term, across a restart"},
+	{of(anomaly.TwoLeaders), votedTwice, forgotVote, secondVote, "a node granted two votes in one term, without a restart"},
+	{of(anomaly.TwoLeaders), countedOldVote, anomaly.ChangedMembers, oldVote, "a leader's majority depended on a late vote from an earlier term"},
+	{of(anomaly.CommitFell), 0, 0, lowerCommit, "a node's reported commit index decreased"},
+	{of(anomaly.TermFell), 0, anomaly.Restarted, lowerTerm, "a node's reported term decreased without a restart"},
 }
 
 // likelyCauses also returns the messages on which the causes rest, as lines for the story.
 func (c *incident) likelyCauses() (causes []Cause, sightings []Line) {
 	clues := c.clues()
-	if c.missed != nil && c.Symptom.Vague() && c.refusalExplains(*c.missed) { // nothing may be lost, whatever the faults were
+	if c.missed != nil && c.Symptom.Vague() && c.RefusalExplains(*c.missed) { // nothing may be lost, whatever the faults were
 		clues = 0
 	}
 	inMessages := c.sightingsInMessages()
@@ -98,7 +100,7 @@ func (c *incident) likelyCauses() (causes []Cause, sightings []Line) {
 	}
 
 	for _, r := range rules {
-		fits := slices.Contains(r.symptoms, c.Symptom) && clues.has(r.with) && clues&r.without == 0
+		fits := slices.Contains(r.symptoms, c.Symptom) && clues.Has(r.with) && clues&r.without == 0
 		isNamed := slices.ContainsFunc(causes, func(other Cause) bool { return other.Name == r.cause.name })
 		if !fits || isNamed || len(causes) == causesMax {
 			continue

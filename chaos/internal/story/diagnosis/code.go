@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/text/stacks"
 )
@@ -47,7 +48,7 @@ func (c *incident) crashLines() []string {
 		return nil
 	}
 
-	lines := linesOf(mask.Plain(c.Output[node]))
+	lines := logs.LinesOf(mask.Plain(c.Output[node]))
 	for i, line := range lines {
 		isReport := strings.Contains(line, reason) || strings.HasPrefix(reason, line+" ")
 		if !isReport {
@@ -95,7 +96,7 @@ func (c *incident) waitsOf(victims []string) (all []*sharedWait) {
 			}
 
 			if !slices.Contains(victims, node) {
-				isSilent := len(c.reports) > 0 && c.lastStatus(node).Role == ""
+				isSilent := len(c.Reports) > 0 && c.lastStatus(node).Role == ""
 				shared.isHealthy = shared.isHealthy || !isSilent
 				continue
 			}
@@ -109,7 +110,7 @@ func (c *incident) waitsOf(victims []string) (all []*sharedWait) {
 	all = slices.DeleteFunc(all, func(w *sharedWait) bool { return len(w.nodes) == 0 })
 	isQueued := func(w *sharedWait) bool { return strings.Contains(w.State, "Mutex") }
 	slices.SortStableFunc(all, func(a, b *sharedWait) int {
-		return cmp.Or(falseFirst(a.isHealthy, b.isHealthy), falseFirst(a.Count > 1, b.Count > 1), falseFirst(isQueued(a), isQueued(b)),
+		return cmp.Or(logs.FalseFirst(a.isHealthy, b.isHealthy), logs.FalseFirst(a.Count > 1, b.Count > 1), logs.FalseFirst(isQueued(a), isQueued(b)),
 			len(b.Frames)-len(a.Frames))
 	})
 	return all

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 )
 
@@ -12,23 +14,6 @@ import (
 
 // startMax is the time after a restart in which a process that ends has not started.
 const startMax = time.Second
-
-// LastAnswer returns when a node answered for the last time. It prefers the samples, because a client may have used another node than the
-// lab has named.
-func (r Run) LastAnswer(node string) (at time.Duration) {
-	for _, s := range slices.Backward(r.Samples[node]) {
-		if s.Status != nil {
-			return s.At
-		}
-	}
-
-	for _, op := range r.Operations {
-		if succeeded(op) && cmp.Or(op.ServedBy, op.Node) == node {
-			at = max(at, op.Return)
-		}
-	}
-	return at
-}
 
 // lastSample returns when the lab has last seen a node run before a time, or zero.
 func (r Run) lastSample(node string, before time.Duration) time.Duration {
@@ -45,7 +30,7 @@ func (r Run) lastSample(node string, before time.Duration) time.Duration {
 func (c *incident) reasonInLog(since time.Duration) records.LogLine {
 	log := c.Logs[c.Exit.Node]
 	for _, line := range log {
-		if line.At >= since && since > 0 && quoteReason(line.Text) == c.Exit.Line {
+		if line.At >= since && since > 0 && logs.QuoteReason(line.Text) == c.Exit.Line {
 			return line
 		}
 	}
@@ -58,16 +43,16 @@ func (c *incident) reasonInLog(since time.Duration) records.LogLine {
 
 // failedRestart returns the restart after which the dead node has not come up. Without a status, the lab sees only that its process runs.
 func (c *incident) failedRestart(seen time.Duration) (event, bool) {
-	_, unanswered := c.samplesAround(c.Exit.Node, seen)
+	_, unanswered := c.SamplesAround(c.Exit.Node, seen)
 	from := seen
-	if len(c.reports) == 0 {
+	if len(c.Reports) == 0 {
 		from -= startMax
 	}
 
 	for _, e := range c.events {
-		ranUntilThen := e.overlaps(from, seen+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
-		wasStoppedBefore := max(e.From, e.downAt) <= cmp.Or(c.Exit.At, never)
-		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen && e.To != never && wasStoppedBefore {
+		ranUntilThen := e.Overlaps(from, seen+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
+		wasStoppedBefore := max(e.From, e.downAt) <= cmp.Or(c.Exit.At, anomaly.Never)
+		if e.Clues.Has(anomaly.Restarted) && slices.Contains(e.Nodes, c.Exit.Node) && ranUntilThen && e.To != anomaly.Never && wasStoppedBefore {
 			return e, true
 		}
 	}
@@ -77,9 +62,9 @@ func (c *incident) failedRestart(seen time.Duration) (event, bool) {
 // describeExit does not ask the history, because a follower may have no operation at all.
 func (c *incident) describeExit() {
 	node := c.Exit.Node
-	sampled := c.lastSample(node, cmp.Or(c.Exit.At, never))
+	sampled := c.lastSample(node, cmp.Or(c.Exit.At, anomaly.Never))
 	reason := c.reasonInLog(sampled)
-	restart, failed := c.failedRestart(cmp.Or(sampled, c.Exit.At, reason.At, never))
+	restart, failed := c.failedRestart(cmp.Or(sampled, c.Exit.At, reason.At, anomaly.Never))
 
 	c.title = node + " exited unexpectedly"
 	switch {
@@ -104,9 +89,9 @@ func (c *incident) describeExit() {
 
 	switch {
 	case c.Exit.Line == "":
-	case quoteReason(reason.Text) == c.Exit.Line: // which may lack its end
-		c.title += ": " + gist(reason.Text)
+	case logs.QuoteReason(reason.Text) == c.Exit.Line: // which may lack its end
+		c.title += ": " + logs.Gist(reason.Text)
 	default:
-		c.title += ": " + gist(c.Exit.Line)
+		c.title += ": " + logs.Gist(c.Exit.Line)
 	}
 }

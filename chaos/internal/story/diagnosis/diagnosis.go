@@ -1,10 +1,10 @@
 // Package diagnosis explains the failed run of a cluster in the words of Raft. It reads no file and no clock, and changes no verdict.
 //
-//	for _, v := range diagnosis.Separate(ctx, run, report) {
-//		d := diagnosis.Explain(run, v)
+//	for _, v := range anomaly.Separate(ctx, run.Observed(), report) {
+//		d := diagnosis.Explain(run, diagnosis.Violation{Violation: v})
 //	}
 //
-// Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
+// Package anomaly tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
 // lines that matter, and the likely causes. The story follows the victim: it begins at the first moment at which the record shows
 // something wrong, and tells what that node did and suffered. The title and the story say only what the record shows. The causes come from one table,
 // which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
@@ -25,10 +25,12 @@ import (
 
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/chaos/internal/story/sequence"
@@ -47,7 +49,7 @@ type Run struct {
 	Samples    map[string][]monitoring.Sample
 	Commands   []operator.Command
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
-	Exceptions []Exception
+	Exceptions []logs.Exception
 	Traffic    traffic.Record
 	Exits      []exits.Judged       // of all processes of the nodes
 	Findings   []monitoring.Finding // the breaches of Raft's rules, by time
@@ -59,69 +61,10 @@ type Run struct {
 	Inferred map[string][]monitoring.Sample
 }
 
-// Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
-type Symptom string
-
-// The symptoms of a history. Separate also returns the patterns of values that no successful write explains.
-const (
-	StaleRead     Symptom = Symptom(linearizability.StaleRead) // the class of the next four, and the symptom if no role is known
-	DeposedRead   Symptom = "stale-read-at-deposed-leader"
-	NewLeaderRead Symptom = "stale-read-at-new-leader"
-	LeaderRead    Symptom = "stale-read-at-leader"
-	FollowerRead  Symptom = "stale-read-at-follower"
-	DeposedWrite  Symptom = "lost-write-at-deposed-leader"
-	LostWrite     Symptom = Symptom(linearizability.LostWrite)
-	RefusedWrite  Symptom = Symptom(linearizability.PhantomFailure)
-	MissedWrite   Symptom = "missed-write"       // the record does not show whether the read was stale or the write is lost
-	Conflict      Symptom = "conflicting-writes" // no stale read explains it, but the record shows no single lost write
-	Unordered     Symptom = Symptom(linearizability.Unordered)
-)
-
-// The symptoms of other checks.
-const (
-	TwoLeaders Symptom = "two-leaders"
-	TwoVotes   Symptom = "two-votes"
-	Diverged   Symptom = "diverged-replicas"
-	LostEntry  Symptom = "lost-entry"
-	NoMajority Symptom = "commit-without-majority"
-	CommitFell Symptom = "commit-fell"
-	TermFell   Symptom = "term-fell"
-	Crashed    Symptom = "crashed"
-	Stalled    Symptom = "stalled"
-)
-
-// Class returns what the history proves. The rest of a symptom rests on sampled roles, which differ between the runs of one bug.
-func (s Symptom) Class() Symptom {
-	switch s {
-	case DeposedRead, NewLeaderRead, LeaderRead, FollowerRead:
-		return StaleRead
-	case DeposedWrite:
-		return LostWrite
-	}
-	return s
-}
-
-// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
-func (s Symptom) Independent() bool { return s.Class() == StaleRead || s == DeposedWrite }
-
-// Loses reports whether a write is gone for good.
-func (s Symptom) Loses() bool { return s == LostWrite || s == DeposedWrite }
-
-// Vague reports whether the symptom says too little to tell bugs apart.
-func (s Symptom) Vague() bool { return s == MissedWrite || s == Unordered || s == Conflict }
-
-// Explains reports whether the bug behind a precise symptom of a history can cause a vague one too.
-func (s Symptom) Explains(vague Symptom) bool {
-	return s != "" && !s.Vague() && vague.Vague() && (vague != Conflict || s.Loses())
-}
-
-// Violation is one thing that went wrong.
+// Violation is what a diagnosis explains: an anomaly of the history, an exit, a stall, or a report in a log.
 type Violation struct {
-	Symptom Symptom       // may be empty
-	At      time.Duration // from when on the record proves it; zero if unknown
-	Key     string
-	linearizability.Explanation
-	Exit  *Exit           // of the node, if the violation is that it ended by itself
+	anomaly.Violation
+	Exit  *logs.Exit      // of the node, if the violation is that it ended by itself
 	Stall *liveness.Stall // nil unless the rule of progress has found the violation
 
 	Node, Logged string // the line of a log that reports a bug, and its node; empty for the other violations

@@ -9,7 +9,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -89,8 +91,17 @@ func injected(kind fault.Kind, node string, from, to time.Duration) fault.Record
 	}
 }
 
-func separated(t *testing.T, run Run) []Violation {
-	return Separate(t.Context(), run, linearizability.Check(t.Context(), run.Operations, linearizability.Options{}))
+func separated(t *testing.T, run Run) (all []Violation) {
+	for _, v := range anomaly.Separate(t.Context(), run.Observed(), linearizability.Check(t.Context(), run.Operations, linearizability.Options{})) {
+		all = append(all, Violation{Violation: v})
+	}
+	return all
+}
+
+// earliest returns the first violation of a run, without a symptom.
+func earliest(t *testing.T, run Run) Violation {
+	first, _ := anomaly.Earliest(t.Context(), run.Observed(), linearizability.Check(t.Context(), run.Operations, linearizability.Options{}))
+	return Violation{Violation: first}
 }
 
 func explained(t *testing.T, run Run) Diagnosis {
@@ -110,32 +121,32 @@ func TestEachBugOfAHistoryHasItsOwnSymptom(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		run  Run
-		want []Symptom
+		want []anomaly.Symptom
 	}{
 		"an honest history":      {failover(put("n2", "b", 2500), get("n2", "b", 2600), final("b")), nil},
-		"a follower that lags":   {failover(put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600)), of(FollowerRead)},
-		"a leader applies late":  {failover(put("n1", "b", 500), get("n1", "a", 510), get("n1", "b", 600)), of(LeaderRead)},
-		"a deposed leader reads": {besideStaleRead(get("n1", "a", 2700), final("b")), of(DeposedRead)},
+		"a follower that lags":   {failover(put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600)), of(anomaly.FollowerRead)},
+		"a leader applies late":  {failover(put("n1", "b", 500), get("n1", "a", 510), get("n1", "b", 600)), of(anomaly.LeaderRead)},
+		"a deposed leader reads": {besideStaleRead(get("n1", "a", 2700), final("b")), of(anomaly.DeposedRead)},
 
-		"and reuses an index":          {besideStaleRead(until(4050, put("n1", "c", 3500)), final("b")), of(DeposedRead, DeposedWrite)},
-		"and a long wait hides that":   {besideStaleRead(until(4050, put("n1", "c", 2400)), final("b")), of(DeposedRead, DeposedWrite)},
-		"and a cas misses a write":     {besideStaleRead(refused("b", put("n2", "c", 4500))), of(DeposedRead, Conflict)},
-		"and a follower may only lag":  {besideStaleRead(until(4050, put("n1", "c", 3500)), get("n3", "b", 4060)), of(DeposedRead)},
-		"and forwards a write":         {besideStaleRead(until(4050, put("n1", "c", 2400)), final("c")), of(DeposedRead)},
-		"and a later write is lost":    {besideStaleRead(put("n2", "c", 4500), final("b")), of(DeposedRead, LostWrite)},
-		"and a value is invented":      {besideStaleRead(get("n2", "x", 4500)), of(Symptom(linearizability.NeverWritten), DeposedRead)},
-		"and goes on to write as well": {besideStaleRead(put("n1", "c", 3000), final("b")), of(LostWrite)},
+		"and reuses an index":          {besideStaleRead(until(4050, put("n1", "c", 3500)), final("b")), of(anomaly.DeposedRead, anomaly.DeposedWrite)},
+		"and a long wait hides that":   {besideStaleRead(until(4050, put("n1", "c", 2400)), final("b")), of(anomaly.DeposedRead, anomaly.DeposedWrite)},
+		"and a cas misses a write":     {besideStaleRead(refused("b", put("n2", "c", 4500))), of(anomaly.DeposedRead, anomaly.Conflict)},
+		"and a follower may only lag":  {besideStaleRead(until(4050, put("n1", "c", 3500)), get("n3", "b", 4060)), of(anomaly.DeposedRead)},
+		"and forwards a write":         {besideStaleRead(until(4050, put("n1", "c", 2400)), final("c")), of(anomaly.DeposedRead)},
+		"and a later write is lost":    {besideStaleRead(put("n2", "c", 4500), final("b")), of(anomaly.DeposedRead, anomaly.LostWrite)},
+		"and a value is invented":      {besideStaleRead(get("n2", "x", 4500)), of(anomaly.Symptom(linearizability.NeverWritten), anomaly.DeposedRead)},
+		"and goes on to write as well": {besideStaleRead(put("n1", "c", 3000), final("b")), of(anomaly.LostWrite)},
 
-		"a new leader shows the write later":  {besideEarlyRead(get("n2", "b", 2100)), of(NewLeaderRead)},
-		"it shows a later entry":              {besideEarlyRead(elsewhere(put("n1", "x", 600)), elsewhere(get("n2", "x", 2100))), of(NewLeaderRead)},
-		"it never shows the write":            {besideEarlyRead(final("a")), of(LostWrite)},
-		"a client replaces the value at once": {besideEarlyRead(put("n2", "c", 2100), final("c")), of(MissedWrite)},
+		"a new leader shows the write later":  {besideEarlyRead(get("n2", "b", 2100)), of(anomaly.NewLeaderRead)},
+		"it shows a later entry":              {besideEarlyRead(elsewhere(put("n1", "x", 600)), elsewhere(get("n2", "x", 2100))), of(anomaly.NewLeaderRead)},
+		"it never shows the write":            {besideEarlyRead(final("a")), of(anomaly.LostWrite)},
+		"a client replaces the value at once": {besideEarlyRead(put("n2", "c", 2100), final("c")), of(anomaly.MissedWrite)},
 		"it still misses it after its own write": {
 			besideEarlyRead(elsewhere(put("n2", "x", 2100)), elsewhere(get("n2", "x", 2200)), get("n2", "a", 2300), put("n2", "c", 2400)),
-			of(LostWrite),
+			of(anomaly.LostWrite),
 		},
 	} {
-		var got []Symptom
+		var got []anomaly.Symptom
 		for _, v := range separated(t, c.run) {
 			got = append(got, v.Symptom)
 		}
@@ -154,11 +165,11 @@ func TestStaleReadsHideNoValueThatNoWriteHasLeft(t *testing.T) {
 		linearizability.PhantomFailure: {elsewhere(failed), elsewhere(get("n3", "x", 700))},
 		linearizability.FutureRead:     {elsewhere(get("n3", "x", 700)), elsewhere(put("n1", "x", 800))},
 	} {
-		var got []Symptom
+		var got []anomaly.Symptom
 		for _, v := range separated(t, failover(append(ops, put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600))...)) {
 			got = append(got, v.Symptom)
 		}
-		if len(got) != 2 || !slices.Contains(got, FollowerRead) || !slices.Contains(got, Symptom(want)) {
+		if len(got) != 2 || !slices.Contains(got, anomaly.FollowerRead) || !slices.Contains(got, anomaly.Symptom(want)) {
 			t.Errorf("got %q, want a stale read and %s", got, want)
 		}
 	}
@@ -221,7 +232,7 @@ func TestWhatTheLabHasInjectedIsNoCauseOfALoss(t *testing.T) {
 		chainOf(reign("n1", 1, 100), reign("n2", 2, 2000), reign("n1", 3, 3000), reign("n2", 4, 4000)),
 		injected(fault.DiskError, "n3", 600, 900),
 	}
-	for kind := range faultClues {
+	for kind := range anomaly.FaultClues {
 		faults = append(faults, injected(kind, "n3", 600, 900))
 	}
 
@@ -256,7 +267,7 @@ func TestOnlyTheRestartOfTheVoterShowsAVolatileVote(t *testing.T) {
 		run.Samples["n3"][26].Status.Vote = &members[0]
 		run.Timeline = record.TimelineOf(injected(fault.Crash, node, 2610, 2650))
 
-		got := firstCause(Explain(run, Violation{Symptom: TwoVotes, At: 2700 * ms}))
+		got := firstCause(Explain(run, Violation{Symptom: anomaly.TwoVotes, At: 2700 * ms}))
 		if got != want {
 			t.Errorf("after a restart of %s, got %q", node, got)
 		}
@@ -283,7 +294,7 @@ func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
 		run.Samples["n3"] = run.Samples["n3"][:samples]
 		run.Timeline = record.TimelineOf(injected(fault.Crash, "n3", 2050, 2500))
 
-		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log"}})
+		d := Explain(run, Violation{Symptom: anomaly.Crashed, Exit: &logs.Exit{Node: "n3", Line: "bad log"}})
 		if d.Title != want {
 			t.Errorf("got %q, want %q", d.Title, want)
 		}
@@ -298,7 +309,7 @@ func TestATitleBlamesNoRestartForACrashDuringTheStop(t *testing.T) {
 	run.Timeline = record.TimelineOf(stop)
 
 	for at, want := range map[time.Duration]string{2060 * ms: "n3 exited unexpectedly: bad log", 2510 * ms: "n3 fails to restart: bad log"} {
-		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log", At: at}})
+		d := Explain(run, Violation{Symptom: anomaly.Crashed, Exit: &logs.Exit{Node: "n3", Line: "bad log", At: at}})
 		if d.Title != want {
 			t.Errorf("an exit at %v: got %q, want %q", at, d.Title, want)
 		}
@@ -320,7 +331,7 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 		run := failover(put("n1", "b", 500), get(reader, "a", 510), get(reader, "b", 600))
 		run.Samples = nil
 
-		d := Explain(run, newTrace(run).check(t.Context(), run.Operations)[0])
+		d := Explain(run, earliest(t, run))
 		if (firstCause(d) == ackBeforeApply.name) != want {
 			t.Errorf("after reads at %s, got %q with %v", reader, d.Title, d.Causes)
 		}

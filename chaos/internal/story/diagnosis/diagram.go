@@ -3,8 +3,10 @@ package diagnosis
 import (
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/story/sequence"
 	"raftlab/internal/harness/control"
+	"raftlab/linearizability/loss"
 )
 
 // campaignMax is the time before the first sight of a leader in which it has probably asked for its votes.
@@ -16,36 +18,36 @@ func (c *incident) diagram() *sequence.Cluster {
 		return nil
 	}
 
-	scene := sequence.Scene{Traffic: c.Traffic, Samples: c.Samples, Elections: c.elections}
+	scene := sequence.Scene{Traffic: c.Traffic, Samples: c.Samples, Elections: c.Elections}
 	scene.Interval = control.Interval{From: c.prelude(), To: c.window.To}
 	note := func(kind sequence.Kind, at time.Duration, text string, nodes ...string) {
 		scene.Notes = append(scene.Notes, sequence.Note{Kind: kind, At: at, Text: text, Nodes: nodes})
 	}
 
 	for _, e := range c.events {
-		note(sequence.Fault, e.toldAt(), e.text, e.nodes...)
+		note(sequence.Fault, e.toldAt(), e.text, e.Nodes...)
 		if e.From < scene.From && scene.From < e.To {
-			note(sequence.Fault, scene.From, "since "+Line{At: e.toldAt(), Text: e.text}.String(), e.nodes...)
+			note(sequence.Fault, scene.From, "since "+Line{At: e.toldAt(), Text: e.text}.String(), e.Nodes...)
 		}
 		if e.heal != "" {
-			note(sequence.Fault, e.To, e.heal, e.nodes...)
+			note(sequence.Fault, e.To, e.heal, e.Nodes...)
 		}
 	}
 	for _, round := range c.Rounds {
 		for i, r := range round.Reigns {
-			if !hasLeader(r) {
+			if !anomaly.HasLeader(r) {
 				note(sequence.Fault, max(r.From, r.Elected), c.reignText(r, false, c.window.To))
 			}
 
 			isLast := i == len(round.Reigns)-1 // the chain then connects all nodes
-			if hasLeader(r) && r.Item.CutsOffLeader() && !isLast {
+			if anomaly.HasLeader(r) && r.Item.CutsOffLeader() && !isLast {
 				note(sequence.Fault, r.To, r.Leader+" is isolated from the majority", r.Leader)
 			}
 		}
 	}
 	for _, op := range c.Run.Operations {
-		if wrote(op) {
-			note(sequence.Acknowledged, op.Return, "", c.server(op))
+		if loss.Wrote(op) {
+			note(sequence.Acknowledged, op.Return, "", c.Server(op))
 		}
 	}
 	for _, line := range c.proofs {
@@ -63,13 +65,13 @@ func (c *incident) prelude() time.Duration {
 		}
 	}
 
-	elected := c.leaderAt(from + sampleLag).At
+	elected := c.LeaderAt(from + sampleLag).At
 	if elected == 0 || from-elected > lookBack {
 		return from
 	}
 	from = min(from, elected-campaignMax)
 	for _, e := range c.events {
-		if e.clues != 0 && e.overlaps(elected, elected) && elected-e.From <= lookBack {
+		if e.Clues != 0 && e.Overlaps(elected, elected) && elected-e.From <= lookBack {
 			from = min(from, e.From)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
@@ -15,12 +16,12 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 	}
 
 	switch {
-	case c.Exit != nil && c.Exit.mayBeDeliberate() && !hasCause:
+	case c.Exit != nil && c.Exit.MayBeDeliberate() && !hasCause:
 		hints = append(hints, "If the node exits on purpose, declare its last line with --exits or exits in x-raftlab. "+
 			"A crash loop still fails.")
-	case c.Exit == nil && c.Symptom == Crashed:
+	case c.Exit == nil && c.Symptom == anomaly.Crashed:
 		hints = append(hints, "If the line is not a bug, declare it with --harmless or harmless in x-raftlab.")
-	case len(c.reports) == 0 && len(hints) == 0:
+	case len(c.Reports) == 0 && len(hints) == 0:
 		hints = append(hints, "The client has no status operation, so the events show no roles, terms or indexes.")
 	}
 	return hints
@@ -29,7 +30,7 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 // raftHints says what would decide between the possible causes, and which correct stores show the same.
 func (c *incident) raftHints(hasCause bool) (hints []string) {
 	lacks := func(has func(harness.Status) bool) bool {
-		return !slices.ContainsFunc(c.reports, func(s monitoring.Sample) bool { return has(*s.Status) })
+		return !slices.ContainsFunc(c.Reports, func(s monitoring.Sample) bool { return has(*s.Status) })
 	}
 
 	switch {
@@ -40,15 +41,15 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 			hints = append(hints, "Adding vote to the status would show whether a node voted twice.")
 		}
 	case hasCause:
-	case c.Stall != nil && len(c.reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
+	case c.Stall != nil && len(c.Reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
 		hints = append(hints, "A node has reported no status since it restarted. If it is just slow to start, raise --recovery.")
-	case c.Symptom == RefusedWrite && c.isDescribed():
+	case c.Symptom == anomaly.RefusedWrite && c.isDescribed():
 		hints = append(hints, "If the write can still take effect after such a reply, remove it from not-executed.")
-	case c.Symptom == RefusedWrite:
+	case c.Symptom == anomaly.RefusedWrite:
 		hints = append(hints, "A client may report failed only if the write can never take effect; otherwise the outcome is unknown.")
-	case c.missed != nil && c.refusalExplains(*c.missed):
+	case c.missed != nil && c.RefusalExplains(*c.missed):
 		hints = append(hints, "A leader rejected another write to this key. If that took effect, its outcome must be unknown.")
-	case c.missed != nil && len(c.reports) == 0 && !c.Symptom.Loses():
+	case c.missed != nil && len(c.Reports) == 0 && !c.Symptom.Loses():
 		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
 	case !slices.Contains(damage, c.Symptom):
 	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
@@ -62,7 +63,7 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 // isSilentSinceRestart reports whether the last status of a node in a stall is older than a restart. A node that opens its port before
 // it replays its log looks like one that hangs.
 func (c *incident) isSilentSinceRestart(node string) bool {
-	_, reported := c.lastReport(node, c.stalledUntil())
+	_, reported := c.LastReport(node, c.stalledUntil())
 	return slices.ContainsFunc(c.Injections, func(f fault.Record) bool {
 		hasEnded := f.Fault.Kind.Type().Impact.Nodes == fault.Ended && slices.Contains(f.Nodes, node)
 		return hasEnded && reported <= f.To && f.To < c.stalledUntil()

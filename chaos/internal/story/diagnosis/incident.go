@@ -9,15 +9,17 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 const (
 	lookBack      = 5 * time.Second // the length of a story whose beginning the record does not show
-	endlessMin    = 100             // so many exceptions of one kind belong into the title of a stall
 	operationsMax = 3
 	valueMax      = 16
 	exchangeMax   = 160
@@ -38,42 +40,42 @@ type incident struct {
 
 	places map[Line]string // the node of a proof
 
-	missed *miss                 // nil unless a reply has missed a write
+	missed *loss.Miss            // nil unless a reply has missed a write
 	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
 	rival  monitoring.Election   // the second leader of a term, if the story is about one
-	votes  clue                  // what the votes of that term show
+	votes  anomaly.Clue          // what the votes of that term show
 }
 
 func newIncident(t *trace, v Violation) *incident {
 	if v.Symptom == "" { // without a status, Separate has not looked at it
-		v = t.blameStaleRead(v)
+		v.Violation = t.BlameStaleRead(v.Violation)
 	}
 
 	c := &incident{trace: t, Violation: v, places: map[Line]string{}}
-	m, isMiss := t.missOf(v)
-	refused, isRefusal := t.refusalOf(v)
+	m, isMiss := t.MissOf(v.Violation)
+	refused, isRefusal := t.RefusalOf(v.Violation)
 
 	switch {
 	case isMiss:
 		c.describeMiss(m)
 	case isRefusal:
 		c.describeRefusal(refused)
-	case v.Symptom == TwoLeaders:
+	case v.Symptom == anomaly.TwoLeaders:
 		c.describeRivals()
-	case v.Symptom == TwoVotes:
+	case v.Symptom == anomaly.TwoVotes:
 		c.proveDoubleVote(c.grantsUntil(v.At))
-	case v.Symptom == Diverged:
+	case v.Symptom == anomaly.Diverged:
 		c.describeStates()
 	case v.Exit != nil:
 		c.describeExit()
-	case v.Symptom == Stalled:
+	case v.Symptom == anomaly.Stalled:
 		c.describeStall()
 	}
 
 	if v.Logged != "" && v.Exit == nil {
 		c.title = titleOfReport(v.Logged)
 	}
-	if len(c.proofs) == 0 || v.Symptom == TwoVotes {
+	if len(c.proofs) == 0 || v.Symptom == anomaly.TwoVotes {
 		c.describeOther()
 	}
 	if slices.Contains(election, v.Symptom) {
@@ -87,9 +89,9 @@ var swallowed = regexp.MustCompile(`^.*\bpanic serving \S+: `)
 
 func titleOfReport(line string) string {
 	if swallowed.MatchString(line) {
-		return "A request handler panicked, and its node kept running: " + gist(swallowed.ReplaceAllString(line, ""))
+		return "A request handler panicked, and its node kept running: " + logs.Gist(swallowed.ReplaceAllString(line, ""))
 	}
-	return "A node reported a bug in its log: " + gist(line)
+	return "A node reported a bug in its log: " + logs.Gist(line)
 }
 
 // describeOther tells a violation by its operations, or else by its sentence. Without a time, any fault of the run may have led to it.
@@ -100,7 +102,7 @@ func (c *incident) describeOther() {
 	}
 
 	for i, id := range c.Violation.Operations[:min(len(c.Violation.Operations), operationsMax)] {
-		op := c.byID[id]
+		op := c.ByID[id]
 		if i == 0 {
 			c.quoteExchange("the wrong reply", op)
 		}
@@ -126,16 +128,16 @@ func (t *trace) lastHeal() (at time.Duration) {
 // includeFirstLeader begins the story earlier if the majority of its first leader is in doubt: its term had another leader, or it has changed
 // the members.
 func (c *incident) includeFirstLeader() {
-	leader := c.leaderAt(c.window.From)
+	leader := c.LeaderAt(c.window.From)
 	if leader.Term == 0 {
 		return
 	}
 
-	if first := c.leaderOf(leader.Term); first != leader {
+	if first := c.LeaderOf(leader.Term); first != leader {
 		c.beginAt(first.At)
 	}
 	for _, e := range c.events {
-		if e.clues.has(changedMembers) && e.From >= leader.At {
+		if e.Clues.Has(anomaly.ChangedMembers) && e.From >= leader.At {
 			c.beginAt(e.From)
 		}
 	}
@@ -159,56 +161,56 @@ func (c *incident) prove(at time.Duration, node, format string, args ...any) {
 
 func (c *incident) beginAt(at time.Duration) { c.window.From = max(0, min(c.window.From, at)) }
 
-func (c *incident) describeMiss(m miss) {
+func (c *incident) describeMiss(m loss.Miss) {
 	c.missed = &m
 	c.title = c.titleOfMiss(m)
 
-	c.proveOperation(m.write, "")
-	if m.proof.ID != m.write.ID {
-		c.proveOperation(m.proof, "")
+	c.proveOperation(m.Write, "")
+	if m.Proof.ID != m.Write.ID {
+		c.proveOperation(m.Proof, "")
 	}
-	c.proveOperation(m.wrong, ": wrong reply")
-	c.quoteExchange("the wrong reply", m.wrong)
-	c.quoteExchange("the missed write", m.write)
+	c.proveOperation(m.Wrong, ": wrong reply")
+	c.quoteExchange("the wrong reply", m.Wrong)
+	c.quoteExchange("the missed write", m.Write)
 
-	if back, cameBack := c.comeback(m); cameBack && c.Symptom.Independent() {
+	if back, cameBack := c.Comeback(m); cameBack && c.Symptom.Independent() {
 		violated := c.window.To
 		c.proveOperation(back, "")
 		c.window.To = violated // a fault in between has no part in it
 	}
-	if c.Symptom == DeposedRead || c.Symptom == DeposedWrite {
-		c.beginAt(c.leaderAt(c.At).At - 1) // while the deposed leader was the latest
+	if c.Symptom == anomaly.DeposedRead || c.Symptom == anomaly.DeposedWrite {
+		c.beginAt(c.LeaderAt(c.At).At - 1) // while the deposed leader was the latest
 		c.includeFirstLeader()
 	}
 }
 
-func (c *incident) titleOfMiss(m miss) string {
+func (c *incident) titleOfMiss(m loss.Miss) string {
 	switch c.Symptom {
-	case DeposedRead:
+	case anomaly.DeposedRead:
 		return "A deposed leader served a stale read"
-	case DeposedWrite:
+	case anomaly.DeposedWrite:
 		return "A deposed leader acknowledged a write that never took effect"
-	case LeaderRead:
+	case anomaly.LeaderRead:
 		return "The leader acknowledged a write before its own reads showed it"
-	case FollowerRead:
+	case anomaly.FollowerRead:
 		return "A follower served a stale read"
-	case StaleRead:
+	case anomaly.StaleRead:
 		return "A read returned stale data"
-	case NewLeaderRead:
-		if c.after(m.wrong).Role == leaderRole {
+	case anomaly.NewLeaderRead:
+		if c.StatusAfter(m.Wrong).Role == leaderRole {
 			return "A new leader served a stale read"
 		}
 		return "A read returned stale data right after an election"
-	case LostWrite:
-		if wrote(m.write) {
+	case anomaly.LostWrite:
+		if loss.Wrote(m.Write) {
 			return "An acknowledged write was lost"
 		}
 		return "A write that a client had already read was lost"
 	}
 
-	laterLeader := c.after(m.wrong).Role == leaderRole && c.after(m.wrong).Term > c.before(m.proof).Term
+	laterLeader := c.StatusAfter(m.Wrong).Role == leaderRole && c.StatusAfter(m.Wrong).Term > c.StatusBefore(m.Proof).Term
 	switch {
-	case c.Symptom != MissedWrite || !wrote(m.write) || c.refusalExplains(m):
+	case c.Symptom != anomaly.MissedWrite || !loss.Wrote(m.Write) || c.RefusalExplains(m):
 		return ""
 	case laterLeader:
 		return "A later leader missed an acknowledged write"
@@ -218,18 +220,18 @@ func (c *incident) titleOfMiss(m miss) string {
 
 // proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
 func (c *incident) proveOperation(op operation, remark string) {
-	node := c.server(op)
-	before, after := c.before(op), c.after(op)
-	_, sampled := c.lastReport(node, end(op))
+	node := c.Server(op)
+	before, after := c.StatusBefore(op), c.StatusAfter(op)
+	_, sampled := c.LastReport(node, end(op))
 
 	switch {
 	case op.Outcome == linearizability.Failed:
 		c.prove(op.Call, node, "%s receives %s, which fails", withRole(node, before), request(op))
 	case !succeeded(op):
 		c.prove(op.Call, node, "%s receives %s, whose outcome is unknown", withRole(node, before), request(op))
-	case before.Term == after.Term && before.Role == after.Role || c.calledLeader(op) && isRead(op):
+	case before.Term == after.Term && before.Role == after.Role || c.CalledLeader(op) && isRead(op):
 		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
-	case sampled > op.Call+sampleLag || c.calledLeader(op):
+	case sampled > op.Call+sampleLag || c.CalledLeader(op):
 		c.prove(op.Call, node, "%s receives %s", withRole(node, before), request(op))
 		fallthrough
 	default: // the samples do not show the role at the reply
@@ -282,4 +284,14 @@ func answer(op operation) string {
 		return "rejects " + request(op)
 	}
 	return "acknowledges " + request(op)
+}
+
+func (c *incident) describeRefusal(write operation) {
+	node := c.Server(write)
+	c.title = "A rejected write took effect"
+	c.prove(write.Call, node, "%s receives %s", withRole(node, c.StatusBefore(write)), request(write))
+	c.prove(end(write), node, "the reply counts as a rejection, so the write must have no effect")
+	c.proveOperation(c.ByID[c.Violation.Operations[0]], ": wrong reply")
+	c.quoteExchange("the rejection", write)
+	c.quoteExchange("the wrong reply", c.ByID[c.Violation.Operations[0]])
 }

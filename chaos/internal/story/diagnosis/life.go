@@ -10,7 +10,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
@@ -49,13 +51,13 @@ func changesOf(before, after harness.Status, indexes ...index) string {
 
 // reportsAround returns the last status of a node until one time, and its first one after another. Each may be nil.
 func (t *trace) reportsAround(node string, from, to time.Duration) (before, after *monitoring.Sample) {
-	for i, s := range t.reports {
+	for i, s := range t.Reports {
 		switch {
 		case s.Node != node:
 		case s.At <= from:
-			before = &t.reports[i]
+			before = &t.Reports[i]
 		case s.At > to:
-			return before, &t.reports[i]
+			return before, &t.Reports[i]
 		}
 	}
 	return before, nil
@@ -89,8 +91,8 @@ func (t *trace) restarts() (all []restart) {
 	}
 
 	for _, e := range t.events {
-		for _, node := range e.nodes {
-			if e.restarts && e.To != never {
+		for _, node := range e.Nodes {
+			if e.restarts && e.To != anomaly.Never {
 				add(node, max(e.From, e.downAt), e.To)
 			}
 		}
@@ -154,20 +156,20 @@ func (c *incident) lifeLines(victims []string) []weighedLine {
 // stopLines returns the exits after SIGTERM. A fault that restarts one node after another gets a line for each signal too.
 func (c *incident) stopLines() (lines []weighedLine) {
 	for _, e := range c.events {
-		isGraceful := e.downAt > e.toldAt() && len(e.nodes) > 0
+		isGraceful := e.downAt > e.toldAt() && len(e.Nodes) > 0
 		if isGraceful {
-			line := Line{e.downAt, "shutdown completes on " + humanize.List(e.nodes)}
-			if len(e.nodes) == 1 {
-				line.Text = e.nodes[0] + " has exited"
+			line := Line{e.downAt, "shutdown completes on " + humanize.List(e.Nodes)}
+			if len(e.Nodes) == 1 {
+				line.Text = e.Nodes[0] + " has exited"
 			}
-			lines = append(lines, weighedLine{Line: line, weight: decisive, node: e.nodes[0], series: "stop " + e.nodes[0]})
+			lines = append(lines, weighedLine{Line: line, weight: decisive, node: e.Nodes[0], series: "stop " + e.Nodes[0]})
 		}
 	}
 
 	for _, exit := range c.Exits {
 		goesOneByOne := func(e event) bool {
-			kind := fault.Kind(e.name)
-			return (kind == fault.Rolling || kind == fault.Upgrade) && e.overlaps(exit.Cause.From, exit.Cause.From)
+			kind := fault.Kind(e.Name)
+			return (kind == fault.Rolling || kind == fault.Upgrade) && e.Overlaps(exit.Cause.From, exit.Cause.From)
 		}
 		if exit.Cause.Kind != exits.Stop || !slices.ContainsFunc(c.events, goesOneByOne) {
 			continue
@@ -193,7 +195,7 @@ func (c *incident) exitLines() (lines []weighedLine) {
 
 		text := fmt.Sprintf("%s exits with code %d", e.Node, e.Code)
 		if e.Line != "" {
-			text += ": " + gist(e.Line)
+			text += ": " + logs.Gist(e.Line)
 		}
 		lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: decisive, node: e.Node, series: "exit " + e.Node})
 	}
@@ -214,7 +216,7 @@ func (c *incident) snapshotLines() (lines []weighedLine) {
 	advancedAt := map[string]time.Duration{}
 	routine := map[string]weighedLine{} // the latest of each node
 
-	for _, s := range c.reports {
+	for _, s := range c.Reports {
 		before, known := previous[s.Node]
 		wasBehind := s.Status.Snapshot > max(before.LastIndex, before.Applied) && s.At-advancedAt[s.Node] > 2*sampleLag
 		previous[s.Node] = *s.Status
@@ -243,7 +245,7 @@ func (c *incident) snapshotLines() (lines []weighedLine) {
 // endsBetween reports whether the process of a node was stopped, or exited, between two times.
 func (t *trace) endsBetween(node string, from, to time.Duration) bool {
 	return slices.ContainsFunc(t.Exits, func(e exits.Judged) bool { return e.Node == node && from <= e.At && e.At <= to }) ||
-		from <= to && t.happened(restarted, node, from, to)
+		from <= to && t.Happened(anomaly.Restarted, node, from, to)
 }
 
 // logBefore returns the end of a sentence about a new leader, or nothing.

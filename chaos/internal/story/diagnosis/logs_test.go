@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 )
 
@@ -22,27 +24,27 @@ func TestAnExceptionIsFoundInEachCommonLanguageAndExplainsAnExit(t *testing.T) {
 		"thread 'main' panicked at src/log.rs:7:5:\ngone\nnote: run with `RUST_BACKTRACE=1`\n",
 		"terminate called after throwing an instance of 'std::out_of_range'\n  what():  gone\n",
 	} {
-		got := Exceptions(map[string]string{"n1": "started\n" + log})
-		if len(got) != 1 || got[0].Count != 1 || !strings.Contains(got[0].Line, "gone") || ExitOf("n1", log).Line != got[0].Line {
-			t.Errorf("got %+v and %+v from:\n%s", got, ExitOf("n1", log), log)
+		got := logs.Exceptions(map[string]string{"n1": "started\n" + log})
+		if len(got) != 1 || got[0].Count != 1 || !strings.Contains(got[0].Line, "gone") || logs.ExitOf("n1", log).Line != got[0].Line {
+			t.Errorf("got %+v and %+v from:\n%s", got, logs.ExitOf("n1", log), log)
 		}
 	}
 }
 
 func TestOrdinaryLinesAreNoExceptions(t *testing.T) {
-	got := Exceptions(map[string]string{"n1": "ERROR no leader\nError while dialing n2\nlastError: none\n{\"Error\":null}\n"})
+	got := logs.Exceptions(map[string]string{"n1": "ERROR no leader\nError while dialing n2\nlastError: none\n{\"Error\":null}\n"})
 	if len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
 }
 
 func TestAStallNamesAnEndlessExceptionAndNoTimeout(t *testing.T) {
-	timeouts := strings.Repeat(traceback+"TimeoutError\n", 3*endlessMin)
+	timeouts := strings.Repeat(traceback+"TimeoutError\n", 3*100)
 	for want, log := range map[string]string{
 		"":                      timeouts,
-		"n1 logs KeyError: 'k'": strings.Repeat(traceback+"KeyError: 'k'\n", endlessMin) + timeouts,
+		"n1 logs KeyError: 'k'": strings.Repeat(traceback+"KeyError: 'k'\n", 100) + timeouts,
 	} {
-		d := Explain(Run{Exceptions: Exceptions(map[string]string{"n1": log})}, Violation{Symptom: Stalled})
+		d := Explain(Run{Exceptions: logs.Exceptions(map[string]string{"n1": log})}, Violation{Symptom: anomaly.Stalled})
 		if story := strings.Join(d.StoryLines(), "\n"); story != want || d.Title != "" {
 			t.Errorf("got the title %q and the story %q, want only the story %q", d.Title, story, want)
 		}
@@ -55,8 +57,8 @@ func TestAStallNamesNoHandledExceptionWhoseReplyWasLost(t *testing.T) {
 		"BrokenPipeError: [Errno 32] Broken pipe\n": "",
 		"KeyError: 'k'\n": "n1 logs NotLeaderError: n2",
 	} {
-		exceptions := Exceptions(map[string]string{"n1": strings.Repeat(handled+next, endlessMin)})
-		d := Explain(Run{Exceptions: exceptions}, Violation{Symptom: Stalled})
+		exceptions := logs.Exceptions(map[string]string{"n1": strings.Repeat(handled+next, 100)})
+		d := Explain(Run{Exceptions: exceptions}, Violation{Symptom: anomaly.Stalled})
 		if story := strings.Join(d.StoryLines(), "\n"); story != want || d.Title != "" {
 			t.Errorf("got the title %q and the story %q, want only the story %q", d.Title, story, want)
 		}
@@ -65,15 +67,15 @@ func TestAStallNamesNoHandledExceptionWhoseReplyWasLost(t *testing.T) {
 
 func TestTheLastMessageOfAGoProgramIsItsPanic(t *testing.T) {
 	const log = "started\npanic: gone\n\ngoroutine 1 [running]:\nmain.load()\n\t/app/disk.go:7 +0x1d\nexit status 2\n"
-	if got := ExitOf("n1", log).Line; got != "panic: gone" {
+	if got := logs.ExitOf("n1", log).Line; got != "panic: gone" {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestExitsAreOfOneKindIfOnlyNodesTimesAndNumbersDiffer(t *testing.T) {
-	first := ExitOf("east", "2027/01/01 10:00:00 east: torn record at 17\n").Kind()
-	same := ExitOf("west", "2027/01/01 10:00:09 west: torn record at 4096\n").Kind()
-	other := ExitOf("east", "2027/01/01 10:00:00 east: empty snapshot\n").Kind()
+	first := logs.ExitOf("east", "2027/01/01 10:00:00 east: torn record at 17\n").Kind()
+	same := logs.ExitOf("west", "2027/01/01 10:00:09 west: torn record at 4096\n").Kind()
+	other := logs.ExitOf("east", "2027/01/01 10:00:00 east: empty snapshot\n").Kind()
 	if first != same || first == other {
 		t.Errorf("got %q, %q and %q, want only the first two equal", first, same, other)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +31,7 @@ func TestOneReadThatOrdersTwoWritesIsTheStaleOne(t *testing.T) {
 		"the puts overlap":                       failover(put("n1", "x", 499), put("n1", "y", 500), stale, get("n1", "y", 700), final("y")),
 	} {
 		all := separated(t, run)
-		if len(all) != 1 || all[0].Symptom.Class() != StaleRead || all[0].At != stale.Return {
+		if len(all) != 1 || all[0].Symptom.Class() != anomaly.StaleRead || all[0].At != stale.Return {
 			t.Errorf("%s: got %+v, want only the stale read at %v", name, all, stale.Return)
 		}
 	}
@@ -52,7 +53,7 @@ func TestOneReadProvesNoLoss(t *testing.T) {
 
 func TestTwoReadsOfAnUnansweredWriteProveItsLoss(t *testing.T) {
 	all := separated(t, failover(unanswered(put("n1", "b", 500)), get("n1", "b", 600), get("n1", "b", 700), final("a")))
-	if len(all) != 1 || all[0].Symptom != LostWrite {
+	if len(all) != 1 || all[0].Symptom != anomaly.LostWrite {
 		t.Errorf("got %+v", all)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
@@ -74,10 +75,10 @@ func appendsOf(messages []traffic.Message) (all []appendRequest) {
 }
 
 // sightingsInMessages returns a line for the story for each clue that the messages show until the violation.
-func (c *incident) sightingsInMessages() map[clue]Line {
+func (c *incident) sightingsInMessages() map[anomaly.Clue]Line {
 	appends := slices.DeleteFunc(appendsOf(c.Traffic.Messages), func(r appendRequest) bool { return r.Sent > c.window.To })
 
-	lines := map[clue]Line{}
+	lines := map[anomaly.Clue]Line{}
 	c.findWrongCommits(appends, lines)
 	c.findOutdatedWinner(appends, lines)
 	c.findUnmatchedCommit(appends, lines)
@@ -100,7 +101,7 @@ func termAt(requests []appendRequest, index uint64) uint64 {
 
 // findWrongCommits looks for a leader that raises its commit index above all that any follower has got from it, or to an entry of an
 // earlier term.
-func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line) {
+func (c *incident) findWrongCommits(appends []appendRequest, lines map[anomaly.Clue]Line) {
 	type reign struct {
 		leader string
 		term   uint64
@@ -119,7 +120,7 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 		}
 
 		delivers := func(o appendRequest) bool { return o.last >= r.commit && o.Arrived != 0 && o.Arrived <= r.Sent }
-		mayBeAlone := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From <= r.Sent })
+		mayBeAlone := slices.ContainsFunc(c.events, func(e event) bool { return e.Clues.Has(anomaly.ChangedMembers) && e.From <= r.Sent })
 		if !mayBeAlone && !slices.ContainsFunc(own, delivers) {
 			lines[unsentCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, which no follower has received", r.From, r.commit)}
 		}
@@ -137,15 +138,15 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 
 // findOutdatedWinner looks for a node that helped to elect a leader whose log lacks entries which this node had accepted. Either it did
 // not compare the logs, or it no longer had the entries.
-func (c *incident) findOutdatedWinner(appends []appendRequest, lines map[clue]Line) {
+func (c *incident) findOutdatedWinner(appends []appendRequest, lines map[anomaly.Clue]Line) {
 	for _, g := range c.grantsUntil(c.window.To) {
-		elected := c.leaderOf(g.term)
+		elected := c.LeaderOf(g.term)
 		if elected.Node != g.candidate || g.at > elected.At {
 			continue
 		}
 
 		held, later := heldBy(g.voter, appends, g.at)
-		if g.term <= held.term || held.accepted == 0 || c.happened(changedMembers, g.voter, held.Arrived, g.at) {
+		if g.term <= held.term || held.accepted == 0 || c.Happened(anomaly.ChangedMembers, g.voter, held.Arrived, g.at) {
 			continue
 		}
 
@@ -167,7 +168,7 @@ func (c *incident) findOutdatedWinner(appends []appendRequest, lines map[clue]Li
 		line := Line{g.at, text + fmt.Sprintf(" in term %d", g.lastTerm)}
 
 		isOvertaken := slices.ContainsFunc(later, func(r appendRequest) bool { return r.last < held.last }) &&
-			c.happened(lateRequest, g.voter, held.Arrived, g.at)
+			c.Happened(anomaly.LateRequest, g.voter, held.Arrived, g.at)
 		switch {
 		case c.endsBetween(g.voter, held.Arrived, g.at):
 			lines[forgotEntries] = line
@@ -202,7 +203,7 @@ func heldBy(node string, appends []appendRequest, until time.Duration) (held app
 
 // findUnmatchedCommit looks for a deposed leader that learns of a commit beyond the matched part of its log, while it still has uncommitted
 // entries. Correct stores send such requests too, so the violation must point to this node.
-func (c *incident) findUnmatchedCommit(appends []appendRequest, lines map[clue]Line) {
+func (c *incident) findUnmatchedCommit(appends []appendRequest, lines map[anomaly.Clue]Line) {
 	led := map[string]appendRequest{} // the last request of a leader, until it has an entry of a successor
 
 	for i, r := range appends {
@@ -240,7 +241,7 @@ func (c *incident) findUnmatchedCommit(appends []appendRequest, lines map[clue]L
 // leftWrites reports whether the leader of a term got writes that it did not answer in that term.
 func (t *trace) leftWrites(node string, term uint64) bool {
 	return slices.ContainsFunc(t.Operations, func(op operation) bool {
-		return !isRead(op) && t.server(op) == node && t.before(op).Term == term && (!succeeded(op) || t.outdated(op))
+		return !isRead(op) && t.Server(op) == node && t.StatusBefore(op).Term == term && (!succeeded(op) || t.Outdated(op))
 	})
 }
 
@@ -250,10 +251,10 @@ func (c *incident) pointsTo(node string, exposed control.Interval) bool {
 		return slices.Contains(c.nodes, node) && exposed.From >= c.window.From
 	}
 
-	for _, op := range []operation{c.missed.proof, c.missed.wrong} {
-		if !isRead(op) && c.outdated(op) {
-			return node == c.server(op) && exposed.From <= op.Return && op.Return <= exposed.To
+	for _, op := range []operation{c.missed.Proof, c.missed.Wrong} {
+		if !isRead(op) && c.Outdated(op) {
+			return node == c.Server(op) && exposed.From <= op.Return && op.Return <= exposed.To
 		}
 	}
-	return node == c.server(c.missed.wrong) || node == c.server(c.missed.proof) && isRead(c.missed.proof)
+	return node == c.Server(c.missed.Wrong) || node == c.Server(c.missed.Proof) && isRead(c.missed.Proof)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/internal/harness/monitoring"
 )
 
@@ -13,19 +14,19 @@ import (
 // store loses writes and gives wrong answers without any further bug.
 
 // logRules are the invariants without which the logs diverge, with their symptoms.
-var logRules = map[monitoring.Rule]Symptom{monitoring.VotePersistent: TwoVotes, monitoring.CommittedKept: LostEntry}
+var logRules = map[monitoring.Rule]anomaly.Symptom{monitoring.VotePersistent: anomaly.TwoVotes, monitoring.CommittedKept: anomaly.LostEntry}
 
 // origin returns the earliest broken invariant before the violation, or else the incident itself.
 func (c *incident) origin() *incident {
-	isServerError := len(c.Violation.Operations) == 1 && c.byID[c.Violation.Operations[0]].Bug
-	isWrongAnswer := len(c.Violation.Operations) > 0 && !isServerError && (c.Symptom == "" || c.Symptom == Unordered)
+	isServerError := len(c.Violation.Operations) == 1 && c.ByID[c.Violation.Operations[0]].Bug
+	isWrongAnswer := len(c.Violation.Operations) > 0 && !isServerError && (c.Symptom == "" || c.Symptom == anomaly.Unordered)
 	if !isWrongAnswer && !slices.Contains(damage, c.Symptom) {
 		return c
 	}
 
 	var broken []Violation
 	if _, second, found := c.rivals(c.At); found {
-		broken = append(broken, Violation{Symptom: TwoLeaders, At: second.At})
+		broken = append(broken, Violation{Symptom: anomaly.TwoLeaders, At: second.At})
 	}
 	for _, f := range c.Findings {
 		if symptom := logRules[f.Rule]; symptom != "" && f.At < c.At && f.Text != c.Sentence {
@@ -36,8 +37,8 @@ func (c *incident) origin() *incident {
 	}
 
 	// The lab samples the statuses, so it may see different replicas just before their cause.
-	if states := c.divergence(); states != nil && states[1].At <= c.At && c.Symptom != Diverged {
-		broken = append(broken, Violation{Symptom: Diverged, At: states[1].At + sampleLag})
+	if states := c.Divergence(); states != nil && states[1].At <= c.At && c.Symptom != anomaly.Diverged {
+		broken = append(broken, Violation{Symptom: anomaly.Diverged, At: states[1].At + sampleLag})
 	}
 
 	if len(broken) == 0 {
@@ -67,7 +68,7 @@ func (c *incident) followFrom(origin *incident) {
 	c.window.To = origin.window.To
 
 	switch {
-	case origin.Symptom != TwoLeaders:
+	case origin.Symptom != anomaly.TwoLeaders:
 	case c.title == "":
 		c.title = origin.title
 	default:

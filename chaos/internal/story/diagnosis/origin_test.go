@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
@@ -141,7 +143,7 @@ func TestARoutineLogLineIsNotShown(t *testing.T) {
 }
 
 func TestAStructuredLineKeepsItsPositionsInTheLog(t *testing.T) {
-	got := readable(`{"level":"info","msg":"snapshot_created","node":"n3","snapshot_index":265,"took_ms":4}`)
+	got := logs.Readable(`{"level":"info","msg":"snapshot_created","node":"n3","snapshot_index":265,"took_ms":4}`)
 	if got != "INFO snapshot_created snapshot_index=265" {
 		t.Errorf("got %q", got)
 	}
@@ -155,7 +157,7 @@ func TestDifferentReplicasShowTheFirstIndexAndKey(t *testing.T) {
 		changing(run, node, 500, func(s *harness.Status) { *s = harness.Status{Applied: 8, Hash: node} })
 	}
 
-	d := Explain(run, Violation{Symptom: Diverged, At: 500 * ms})
+	d := Explain(run, Violation{Symptom: anomaly.Diverged, At: 500 * ms})
 	requireTold(t, d, "the replicas first differ at index 8", run.Difference)
 }
 
@@ -177,7 +179,7 @@ func TestWithoutAStatusTheEarliestViolationIsFound(t *testing.T) {
 	run := failover(append(early, late...)...)
 	run.Samples = nil
 
-	first, found := Earliest(t.Context(), run, linearizability.Check(t.Context(), run.Operations, linearizability.Options{}))
+	first, found := anomaly.Earliest(t.Context(), run.Observed(), linearizability.Check(t.Context(), run.Operations, linearizability.Options{}))
 	if !found || first.At != 515*ms {
 		t.Errorf("got %+v", first)
 	}

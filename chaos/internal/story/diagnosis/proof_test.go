@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -44,7 +45,7 @@ func TestNoLossIsClaimedThatAStaleReadOrARefusalExplains(t *testing.T) {
 		"a refused delete may have taken effect": failover(refusedDelete, nothing),
 	} {
 		all := separated(t, run)
-		claimsLoss := func(v Violation) bool { return v.Symptom.Loses() || v.Symptom == Conflict }
+		claimsLoss := func(v Violation) bool { return v.Symptom.Loses() || v.Symptom == anomaly.Conflict }
 		if len(all) == 0 || slices.ContainsFunc(all, claimsLoss) {
 			t.Errorf("%s: got %+v, want a violation without a loss", name, all)
 		}
@@ -125,7 +126,7 @@ func TestTwoLeadersGetTheHintThatThisCanBeADesign(t *testing.T) {
 	run := failover()
 	run.Samples["n3"][5].Status.Role = leaderRole
 
-	d := Explain(run, Violation{Symptom: TwoLeaders, At: 600 * ms})
+	d := Explain(run, Violation{Symptom: anomaly.TwoLeaders, At: 600 * ms})
 	if !strings.Contains(strings.Join(d.Hints, " "), "term * N + leader id") {
 		t.Errorf("got %q", d.Hints)
 	}

@@ -10,24 +10,8 @@ import (
 
 // This file tells where the states of two replicas differ.
 
-// divergence returns the first two samples with one applied index and different hashes, or nil.
-func (t *trace) divergence() *[2]monitoring.Sample {
-	firsts := map[uint64]monitoring.Sample{}
-	for _, s := range t.reports {
-		first, known := firsts[s.Status.Applied]
-		switch {
-		case s.Status.Hash == "" || s.Status.Applied == 0:
-		case !known:
-			firsts[s.Status.Applied] = s
-		case first.Status.Hash != s.Status.Hash:
-			return &[2]monitoring.Sample{first, s}
-		}
-	}
-	return nil
-}
-
 func (c *incident) describeStates() {
-	c.states = c.divergence()
+	c.states = c.Divergence()
 	if c.states == nil {
 		return
 	}
@@ -62,7 +46,7 @@ func firstDifference(agreed *harness.Status, differs uint64) string {
 // states again, so only the first report of each counts.
 func (c *incident) lastAgreement() (agreed monitoring.Sample) {
 	firsts := map[uint64]monitoring.Sample{}
-	for _, s := range c.reports {
+	for _, s := range c.Reports {
 		if s.At >= c.states[1].At || s.Status.Applied >= c.states[1].Status.Applied || !slices.Contains(c.nodes, s.Node) {
 			continue
 		}

@@ -6,16 +6,19 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"raftlab/chaos/internal/judge/anomaly"
+	"raftlab/linearizability/loss"
 )
 
 // withOneStaleRead returns the history of a store that loses nothing, and whose writes overlap or remain unanswered. One read returns an
 // earlier content of the key.
 func withOneStaleRead(random *rand.Rand) (ops []operation) {
 	const steps = 10
-	past := []content{{"a", true}}
-	reading := func(op operation, c content) operation {
-		op.Got = &c.value
-		if !c.exists {
+	past := []loss.Content{{Value: "a", Exists: true}}
+	reading := func(op operation, c loss.Content) operation {
+		op.Got = &c.Value
+		if !c.Exists {
 			return absent(op)
 		}
 		return op
@@ -33,15 +36,15 @@ func withOneStaleRead(random *rand.Rand) (ops []operation) {
 		case choice == 3:
 			op.Value = ""
 			op = deleting(op)
-		case choice == 4 && current.exists:
-			op = refused(current.value, op)
+		case choice == 4 && current.Exists:
+			op = refused(current.Value, op)
 			op.Swapped = true
 		}
 
 		op.Call -= time.Duration(random.IntN(2)*random.IntN(50)) * ms
 		op.Return += time.Duration(random.IntN(2)*random.IntN(50)) * ms
 		if !isRead(op) {
-			past = append(past, left(op))
+			past = append(past, loss.Left(op))
 		}
 		if !isRead(op) && random.IntN(4) == 0 {
 			op.Swapped = false
@@ -56,7 +59,9 @@ func TestNoHistoryWithASingleStaleReadShowsALoss(t *testing.T) {
 	for seed := range uint64(300) {
 		run := failover(withOneStaleRead(rand.New(rand.NewPCG(seed, 0)))...)
 		all := separated(t, run)
-		isGraver := func(v Violation) bool { return v.Symptom.Class() != StaleRead && !StaleRead.Explains(v.Symptom) }
+		isGraver := func(v Violation) bool {
+			return v.Symptom.Class() != anomaly.StaleRead && !anomaly.StaleRead.Explains(v.Symptom)
+		}
 		if slices.ContainsFunc(all, isGraver) {
 			t.Errorf("seed %d: got %+v", seed, all)
 		}

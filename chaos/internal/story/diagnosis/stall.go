@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -30,18 +32,11 @@ var stallTitles = map[liveness.Symptom]string{
 	liveness.StuckFollower:    "A connected follower was stuck",
 }
 
-const (
-	// repeatedMin is how often a node must log a line during a stall, for the story to quote it.
-	repeatedMin = 3
-	// stallEdge is the time at each end of a stall in which a status may still, or already, show a cluster that works.
-	stallEdge = time.Second
-)
-
 // describeStall tells when a stall began, what the nodes kept logging, and the last status of each.
 func (c *incident) describeStall() {
 	if s := c.Stall; s != nil {
 		c.title = stallTitles[s.Symptom]
-		if s.Symptom == liveness.NoCommit && len(c.reports) == 0 {
+		if s.Symptom == liveness.NoCommit && len(c.Reports) == 0 {
 			c.title = "A connected majority acknowledged no writes"
 		}
 		if s.Refused {
@@ -53,8 +48,8 @@ func (c *incident) describeStall() {
 
 		c.prove(s.From, s.Follower, "the stall begins: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
-		if line, count := c.mostRepeated(); count >= repeatedMin {
-			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
+		if line, count := c.mostRepeated(); count >= anomaly.RepeatedMin {
+			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), logs.Gist(line.Text))
 		}
 		c.proveError()
 		if s.Symptom == liveness.NoCommit {
@@ -64,7 +59,7 @@ func (c *incident) describeStall() {
 	}
 
 	if e, stuck := c.stuckAt(); stuck {
-		c.prove(c.window.To, e.Node, "%s logs %s", e.Node, gist(e.Line))
+		c.prove(c.window.To, e.Node, "%s logs %s", e.Node, logs.Gist(e.Line))
 	}
 }
 
@@ -73,20 +68,20 @@ func (c *incident) proveError() {
 	if c.Stall.Error == "" {
 		return
 	}
-	if repeated, _ := c.mostRepeated(); wordsOf(repeated.node, repeated.Text) == c.Stall.Error {
+	if repeated, _ := c.mostRepeated(); logs.WordsOf(repeated.node, repeated.Text) == c.Stall.Error {
 		return
 	}
 
 	var last rareLine
 	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
 		for _, line := range c.Logs[node] {
-			if last.At < line.At && line.At <= c.Stall.To && c.isStalled(node) && errorIn(node, line) == c.Stall.Error {
+			if last.At < line.At && line.At <= c.Stall.To && c.isStalled(node) && logs.ErrorIn(node, line) == c.Stall.Error {
 				last = rareLine{Line: Line(line), node: node}
 			}
 		}
 	}
 	if last.At > 0 {
-		c.prove(last.At, last.node, "%s logs: %s", last.node, gist(last.Text))
+		c.prove(last.At, last.node, "%s logs: %s", last.node, logs.Gist(last.Text))
 	}
 }
 
@@ -96,8 +91,8 @@ func (c *incident) proveRefusal() {
 	byError := map[string][]operation{}
 	for _, op := range c.Run.Operations {
 		during := c.Stall.From <= op.Call && op.Call < c.stalledUntil()
-		atLeader := c.isStalled(c.server(op)) && c.before(op).Role == leaderRole
-		words := shape(op.Error)
+		atLeader := c.isStalled(c.Server(op)) && c.StatusBefore(op).Role == leaderRole
+		words := logs.Shape(op.Error)
 		if !during || !atLeader || !liveness.IsWrite(&op) || words == "" {
 			continue
 		}
@@ -109,35 +104,35 @@ func (c *incident) proveRefusal() {
 	}
 
 	if writes := byError[commonest]; len(writes) > 0 {
-		node := c.server(writes[0])
-		c.prove(writes[0].Call, node, "the leader fails %s with: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
+		node := c.Server(writes[0])
+		c.prove(writes[0].Call, node, "the leader fails %s with: %s", humanize.Count(len(writes), "write"), logs.Gist(writes[0].Error))
 	}
 }
 
 // stuckAt returns an exception that may have stalled the cluster.
-func (c *incident) stuckAt() (Exception, bool) {
+func (c *incident) stuckAt() (logs.Exception, bool) {
 	for _, e := range c.Exceptions {
 		if e.MayStall() && !c.followsStall(e) {
 			return e, true
 		}
 	}
-	return Exception{}, false
+	return logs.Exception{}, false
 }
 
 // followsStall reports whether a node has logged an exception only after the stall.
-func (c *incident) followsStall(e Exception) bool {
-	first := slices.IndexFunc(c.Logs[e.Node], func(line records.LogLine) bool { return quote(line.Text) == e.Line })
+func (c *incident) followsStall(e logs.Exception) bool {
+	first := slices.IndexFunc(c.Logs[e.Node], func(line records.LogLine) bool { return logs.Quote(line.Text) == e.Line })
 	return c.Stall != nil && first >= 0 && c.Logs[e.Node][first].At > c.stalledUntil()
 }
 
 // stalledUntil returns the last time at which a status surely belongs to the stall.
 func (c *incident) stalledUntil() time.Duration {
-	return max(c.Stall.To-stallEdge, (c.Stall.From+c.Stall.To)/2)
+	return max(c.Stall.To-anomaly.StallEdge, (c.Stall.From+c.Stall.To)/2)
 }
 
 // lastStatus returns a status without a role if the node did not answer at the end of the stall.
 func (c *incident) lastStatus(node string) harness.Status {
-	status, at := c.lastReport(node, c.stalledUntil())
+	status, at := c.LastReport(node, c.stalledUntil())
 	if at < c.stalledUntil()-pending.UnseenMax {
 		return harness.Status{}
 	}
@@ -171,7 +166,7 @@ func (c *incident) proveLastStatuses() {
 
 // campaignsOf returns the end of a node's last status in a stall without a leader, or nothing.
 func (c *incident) campaignsOf(node string) string {
-	during := sets.Filter(c.reports, func(s monitoring.Sample) bool {
+	during := sets.Filter(c.Reports, func(s monitoring.Sample) bool {
 		return s.Node == node && c.Stall.From <= s.At && s.At <= c.stalledUntil()
 	})
 	if len(during) == 0 {
@@ -191,7 +186,7 @@ func (c *incident) isStalled(node string) bool {
 
 func statusText(s harness.Status) string {
 	if s.Role == "" {
-		return noStatus
+		return anomaly.NoStatus
 	}
 
 	indexes := changesOf(s, s, lastIndex, commitIndex, appliedIndex, snapshotIndex)
@@ -212,7 +207,7 @@ func (c *incident) mostRepeated() (most rareLine, count int) {
 				continue
 			}
 
-			l := rareLine{Line(line), node, shape(line.Text)}
+			l := rareLine{Line(line), node, logs.Shape(line.Text)}
 			if countOf(l) == 0 {
 				firsts = append(firsts, l)
 			}
@@ -220,12 +215,12 @@ func (c *incident) mostRepeated() (most rareLine, count int) {
 		}
 	}
 
-	firsts = slices.DeleteFunc(firsts, func(l rareLine) bool { return countOf(l) < repeatedMin })
+	firsts = slices.DeleteFunc(firsts, func(l rareLine) bool { return countOf(l) < anomaly.RepeatedMin })
 	if len(firsts) == 0 {
 		return most, 0
 	}
 	most = slices.MinFunc(firsts, func(a, b rareLine) int {
-		return cmp.Or(falseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)), countOf(b)-countOf(a))
+		return cmp.Or(logs.FalseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)), countOf(b)-countOf(a))
 	})
 	return most, countOf(most)
 }

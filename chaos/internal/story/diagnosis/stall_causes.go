@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 // The usual bugs behind a stall.
@@ -76,9 +78,9 @@ func (c *incident) outsiders() []string {
 
 func (c *incident) causesOfElections() []Cause {
 	var terms uint64
-	from := c.Stall.From + stallEdge
+	from := c.Stall.From + anomaly.StallEdge
 	for _, node := range c.Stall.Connected {
-		first, _ := c.lastReport(node, from)
+		first, _ := c.LastReport(node, from)
 		terms = max(terms, max(c.lastStatus(node).Term, first.Term)-first.Term)
 	}
 
@@ -113,7 +115,7 @@ func (c *incident) causesOfLag() []Cause {
 	}
 
 	seen := fmt.Sprintf("%s stayed at applied index %d", node, follower.Applied)
-	leader, _ := c.lastReport(leaders[0], c.Stall.From+stallEdge) // in the end, a leader has compacted past any stuck follower
+	leader, _ := c.LastReport(leaders[0], c.Stall.From+anomaly.StallEdge) // in the end, a leader has compacted past any stuck follower
 	switch {
 	case follower.Commit > follower.Applied && leader.Commit <= c.lastStatus(leaders[0]).Applied: // else the two count different things
 		return []Cause{stuckApply.because(fmt.Sprintf("%s, with commit index %d", seen, follower.Commit))}
@@ -133,14 +135,14 @@ func (c *incident) causesOfNoCommit() []Cause {
 
 	writes := map[linearizability.Outcome]int{}
 	for _, op := range c.Run.Operations {
-		during := c.Stall.From+stallEdge < op.Call && end(op) < c.stalledUntil()
+		during := c.Stall.From+anomaly.StallEdge < op.Call && end(op) < c.stalledUntil()
 		if during && op.Node == leaders[0] && liveness.IsWrite(&op) {
 			writes[op.Outcome]++
 		}
 	}
 
 	wroteBefore := slices.ContainsFunc(c.Run.Operations, func(op operation) bool {
-		return wrote(op) && op.Call > c.leaderAt(c.stalledUntil()).At && op.Return < c.stalledUntil()
+		return loss.Wrote(op) && op.Call > c.LeaderAt(c.stalledUntil()).At && op.Return < c.stalledUntil()
 	})
 	refusedAll := writes[linearizability.Failed] > 0 && writes[linearizability.Unknown] == 0
 	if wroteBefore && refusedAll { // before its first write, the logs of its followers may conflict with its own

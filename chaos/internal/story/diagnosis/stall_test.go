@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
@@ -52,7 +53,7 @@ func (s stalledRun) explain() Diagnosis {
 		}
 		run.Operations = append(run.Operations, put)
 	}
-	return Explain(run, Violation{Symptom: Stalled, Stall: &s.Stall})
+	return Explain(run, Violation{Symptom: anomaly.Stalled, Stall: &s.Stall})
 }
 
 func withRoles(roles string) (statuses []harness.Status) {
@@ -141,7 +142,7 @@ func TestOnlyANodeThatIsSilentSinceItsRestartMayStartSlowly(t *testing.T) {
 		sample := monitoring.Sample{At: lastStatus, Node: "n1", Status: &harness.Status{Role: "follower"}}
 		run := Run{System: "raft", Timeline: record.TimelineOf(crash), Samples: map[string][]monitoring.Sample{"n1": {sample}}}
 
-		hints := Explain(run, Violation{Symptom: Stalled, Stall: &stall}).Hints
+		hints := Explain(run, Violation{Symptom: anomaly.Stalled, Stall: &stall}).Hints
 		if strings.Contains(fmt.Sprint(hints), "--recovery") != want {
 			t.Errorf("with a last status at %v: got the hints %q", lastStatus, hints)
 		}

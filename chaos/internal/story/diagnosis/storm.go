@@ -2,14 +2,14 @@ package diagnosis
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -52,38 +52,15 @@ func (c *incident) lasting(events []event, victims []string) (indexes []int) {
 		case mayHaveEffect && commands < commandsToldMax:
 			commands++
 			indexes = append(indexes, i)
-		case e.clues.has(restarted) && (len(victims) == 0 || len(sets.Intersect(e.nodes, unrestarted)) > 0):
-			unrestarted = sets.Except(unrestarted, e.nodes)
+		case e.Clues.Has(anomaly.Restarted) && (len(victims) == 0 || len(sets.Intersect(e.Nodes, unrestarted)) > 0):
+			unrestarted = sets.Except(unrestarted, e.Nodes)
 			indexes = append(indexes, i)
-		case e.harms && len(sets.Intersect(e.nodes, unharmed)) > 0:
-			unharmed = sets.Except(unharmed, e.nodes)
+		case e.harms && len(sets.Intersect(e.Nodes, unharmed)) > 0:
+			unharmed = sets.Except(unharmed, e.Nodes)
 			indexes = append(indexes, i)
 		}
 	}
 	return indexes
-}
-
-// joined makes one record of the parts that one action has at several nodes, unless a diagnosis depends on their exact times.
-func joined(injections []fault.Record) (all []fault.Record) {
-	const apartMax = 10 * time.Millisecond
-
-	for _, f := range injections {
-		twin := slices.IndexFunc(all, func(other fault.Record) bool {
-			coincides := f.From-other.From < apartMax && (f.To-other.To).Abs() < apartMax
-			isAlike := other.Place == f.Place && other.Evidence.Outcome == f.Evidence.Outcome
-			return coincides && isAlike && maps.Equal(other.Fault.Params, f.Fault.Params)
-		})
-		if twin < 0 || !f.IsPart() || cluesOfKind(f.Fault.Kind) != 0 {
-			all = append(all, f)
-			continue
-		}
-
-		first := &all[twin]
-		first.Nodes = slices.Sorted(slices.Values(sets.Union(first.Nodes, f.Nodes)))
-		first.Fault.Target = fault.Named(first.Nodes)
-		first.Text = first.Fault.String()
-	}
-	return all
 }
 
 // withEnd returns an event whose heal needs no line. A heal after the end of the story is not told.
@@ -97,7 +74,7 @@ func (e event) withEnd(until time.Duration) event {
 
 // answerTo returns the outcome of the command of a chain, and the end of its sentence. Both are empty if the record lacks the command.
 func answerTo(asked chain.Event, sent []operator.Command) (outcome linearizability.Outcome, text string) {
-	task := harness.Task(commandNames[asked.What])
+	task := harness.Task(anomaly.CommandNames[asked.What])
 	i := slices.IndexFunc(sent, func(c operator.Command) bool {
 		isOfPeer := c.Other == asked.Peer || task == harness.TransferTask // the leader may choose
 		return c.Name == task && c.At == asked.Node && isOfPeer && asked.At <= c.From && c.From <= asked.At+sendingMax
@@ -121,5 +98,5 @@ func answerTo(asked chain.Event, sent []operator.Command) (outcome linearizabili
 	case linearizability.Failed:
 		answer = "refused"
 	}
-	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), gist(c.Error))
+	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), logs.Gist(c.Error))
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
@@ -101,7 +102,7 @@ func (c *incident) weighedLines(victims []string) []weighedLine {
 func inOrder(chosen []weighedLine) (lines []Line) {
 	told := append(partitionStarts(chosen), chosen...)
 	slices.SortStableFunc(told, func(a, b weighedLine) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
+		return cmp.Or(cmp.Compare(a.At, b.At), logs.FalseFirst(a.weight == proving, b.weight == proving))
 	})
 
 	for _, line := range told {
@@ -116,7 +117,7 @@ func (c *incident) evidence(victims []string) []string {
 	if c.Stall != nil {
 		texts = append(texts, c.linkLines(victims)...)
 	}
-	if len(c.proofs) > 0 && c.window.To > 0 && !c.faultBegan(0, c.window.To) {
+	if len(c.proofs) > 0 && c.window.To > 0 && !c.FaultBegan(0, c.window.To) {
 		texts = append(texts, "no fault was needed: the first violation came before any fault took effect")
 	}
 	return texts
@@ -170,8 +171,8 @@ func omission(omitted []weighedLine) (lines []Line) {
 
 	nodes := map[string][]string{}
 	for _, line := range omitted {
-		if line.fault.name != "" {
-			nodes[line.fault.name] = sets.Union(nodes[line.fault.name], line.fault.nodes)
+		if line.fault.Name != "" {
+			nodes[line.fault.Name] = sets.Union(nodes[line.fault.Name], line.fault.Nodes)
 		}
 	}
 
@@ -217,8 +218,8 @@ func (c *incident) circumstances(victims []string) []weighedLine {
 
 // faultLines leaves out the faults without an effect, and the restarts that have a line among the lives.
 func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []weighedLine) {
-	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.isIdle })
-	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
+	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.IsIdle })
+	areFew := len(sets.Filter(events, func(e event) bool { return e.Name != "" })) <= faultsToldMax
 	exposed := c.exposedSyncs()
 	overlap := slices.ContainsFunc(c.Rounds, hasStorm)
 	lasting := c.lasting(events, victims)
@@ -227,7 +228,7 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 		tellsRestart := func(node string) bool {
 			return slices.ContainsFunc(lives, func(l weighedLine) bool { return l.isUnique && l.node == node && l.At == e.To })
 		}
-		if e.restarts && len(sets.Filter(e.nodes, tellsRestart)) == len(e.nodes) {
+		if e.restarts && len(sets.Filter(e.Nodes, tellsRestart)) == len(e.Nodes) {
 			e.heal = ""
 		}
 		if overlap {
@@ -237,11 +238,11 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 		isExposed := slices.ContainsFunc(exposed, func(sync event) bool { return sync.Interval == e.Interval })
 		w := earlier
 		switch {
-		case isExposed, areFew && e.name != "", overlap && slices.Contains(lasting, i):
+		case isExposed, areFew && e.Name != "", overlap && slices.Contains(lasting, i):
 			w = decisive
 		case e.To > c.window.From || e.From >= c.window.From:
 			w = turning
-		case e.name == "":
+		case e.Name == "":
 			continue
 		}
 
@@ -253,8 +254,8 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 		if line.At > c.window.To {
 			line.Line = Line{e.From, "fault injection starts: " + e.text}
 		}
-		if e.name == "" || e.answer == linearizability.Failed { // the work of clients, or a refused command
-			line.series = shape(e.text) + humanize.List(e.nodes)
+		if e.Name == "" || e.answer == linearizability.Failed { // the work of clients, or a refused command
+			line.series = logs.Shape(e.text) + humanize.List(e.Nodes)
 		}
 		lines = append(lines, line)
 		if w == turning {

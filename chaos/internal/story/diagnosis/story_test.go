@@ -6,8 +6,10 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/internal/harness/control"
 )
@@ -30,14 +32,14 @@ func withoutStatus(run Run) Run {
 
 func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 	run := withoutStatus(failover(put("n2", "b", 2500), get("n1", "a", 2600)))
-	staleRead := newTrace(run).check(t.Context(), run.Operations)[0]
+	staleRead := earliest(t, run)
 	requireTold(t, Explain(run, staleRead), "a partition isolates n1", "n2 is the leader (inferred)")
 
 	run.Timeline = record.TimelineOf(chainOf(reign("n1", 1, 100), reign("n2", 2, 2000)))
 	requireTold(t, Explain(run, staleRead), "n1 is the leader, backed by n3, and is isolated at 0.900 s", "n2 is the leader, backed by n3")
 
 	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: control.Interval{From: 3000 * ms, To: 5000 * ms}}
-	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is isolated at")
+	requireTold(t, Explain(run, Violation{Symptom: anomaly.Stalled, Stall: &stall}), "is isolated at")
 }
 
 func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
@@ -48,12 +50,12 @@ func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
 
 func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
 	run := Run{Timeline: record.TimelineOf(chainOf(reign("n1", 1, 100, chain.Power)))}
-	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "the lab cuts power to n3")
+	requireTold(t, Explain(run, Violation{Symptom: anomaly.Stalled}), "the lab cuts power to n3")
 }
 
 func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
 	run := Run{Timeline: record.TimelineOf(injected(fault.PowerCut, "n3", 4000, 4500))}
-	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
+	exit := Violation{Symptom: anomaly.Crashed, Exit: &logs.Exit{Node: "n3", Line: "EOF"}}
 	requireTold(t, Explain(run, exit), "the lab cuts power to n3", "the lab restarts n3")
 
 	run.Logs = map[string][]records.LogLine{"n3": {{At: 4510 * ms, Text: "EOF"}}}
@@ -63,9 +65,9 @@ func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.
 func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
 	const message = "3 entries are missing: EOF"
 	title := func(line string) string {
-		exit := ExitOf("n1", line)
+		exit := logs.ExitOf("n1", line)
 		run := Run{Logs: map[string][]records.LogLine{"n1": {{At: ms, Text: line}}}}
-		return Explain(run, Violation{Symptom: Crashed, Exit: &exit}).Title
+		return Explain(run, Violation{Symptom: anomaly.Crashed, Exit: &exit}).Title
 	}
 
 	for _, line := range []string{
@@ -101,12 +103,12 @@ func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
 }
 
 func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
-	for exit, want := range map[*Exit]bool{
+	for exit, want := range map[*logs.Exit]bool{
 		{Node: "n1", Code: 3, Line: "lifetime is over"}:                         true,
 		{Node: "n1", Code: 139, Line: "elected"}:                                false,
 		{Node: "n1", Code: 2, Line: "panic: runtime error: index out of range"}: false,
 	} {
-		d := Explain(Run{}, Violation{Symptom: Crashed, Exit: exit})
+		d := Explain(Run{}, Violation{Symptom: anomaly.Crashed, Exit: exit})
 		if strings.Contains(strings.Join(d.Hints, " "), "--exits") != want {
 			t.Errorf("%+v gets the hints %q", exit, d.Hints)
 		}
@@ -114,7 +116,7 @@ func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
 }
 
 func TestAStoryWhoseEventsDoNotShowTheViolationEndsWithItsReason(t *testing.T) {
-	story := Explain(Run{}, Violation{Symptom: Stalled, Reason: "get k0 on n2: quokka"}).StoryLines()
+	story := Explain(Run{}, Violation{Symptom: anomaly.Stalled, Reason: "get k0 on n2: quokka"}).StoryLines()
 	if len(story) == 0 || !strings.HasSuffix(story[len(story)-1], "quokka") {
 		t.Errorf("got %q", story)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
@@ -41,7 +42,7 @@ func TestAStallIsKnownByTheErrorAfterWhichItsNodeMadeNoProgress(t *testing.T) {
 		"no error":             {[]records.LogLine{at(13, "INFO queue 7 is closed")}, ""},
 	} {
 		run, stall := stuckRun("follower", c.log...)
-		if got := Identify(run, stall, nil).Error; got != c.want {
+		if got := anomaly.Identify(run.Observed(), stall, nil).Error; got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -49,7 +50,7 @@ func TestAStallIsKnownByTheErrorAfterWhichItsNodeMadeNoProgress(t *testing.T) {
 
 func TestAStallHasTheStateOfItsStuckNode(t *testing.T) {
 	run, stall := stuckRun("candidate")
-	if got := Identify(run, stall, nil).State; got != "candidate" {
+	if got := anomaly.Identify(run.Observed(), stall, nil).State; got != "candidate" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
+	"raftlab/linearizability/loss"
 )
 
 // This file finds the victims of a violation, and the first moment at which the record shows something wrong.
@@ -100,17 +102,17 @@ func (c *incident) voterLines() []weighedLine {
 
 // positionLines tells where a missed write was in the log, as far as the reply or the statuses show it.
 func (c *incident) positionLines() []weighedLine {
-	if c.missed == nil || !wrote(c.missed.write) || c.Symptom.Class() == StaleRead {
+	if c.missed == nil || !loss.Wrote(c.missed.Write) || c.Symptom.Class() == anomaly.StaleRead {
 		return nil
 	}
-	write := c.missed.write
+	write := c.missed.Write
 
 	text := c.commitAround(write)
 	if write.Index > 0 {
 		text = fmt.Sprintf("this write has index %d", write.Index)
 		commits := func(s monitoring.Sample) bool { return s.At >= write.Call && s.Status.Commit >= write.Index }
-		if i := slices.IndexFunc(c.reports, commits); i >= 0 {
-			text += fmt.Sprintf(", which %s is the first to report as committed", withRole(c.reports[i].Node, *c.reports[i].Status))
+		if i := slices.IndexFunc(c.Reports, commits); i >= 0 {
+			text += fmt.Sprintf(", which %s is the first to report as committed", withRole(c.Reports[i].Node, *c.Reports[i].Status))
 		}
 	}
 
@@ -122,9 +124,9 @@ func (c *incident) positionLines() []weighedLine {
 
 // commitAround returns how the indexes of the leader have moved between the statuses around a write, or nothing.
 func (c *incident) commitAround(write operation) string {
-	leader := c.server(write)
-	if !c.calledLeader(write) {
-		leader = cmp.Or(c.leaderAt(write.Return).Node, leader)
+	leader := c.Server(write)
+	if !c.CalledLeader(write) {
+		leader = cmp.Or(c.LeaderAt(write.Return).Node, leader)
 	}
 
 	before, after := c.reportsAround(leader, write.Call, write.Return)

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -35,7 +37,7 @@ func requireUntold(t *testing.T, d Diagnosis, part string) {
 
 func stuckFollower() Violation {
 	during := control.Interval{From: 4200 * ms, To: 5900 * ms}
-	return Violation{Symptom: Stalled, Stall: &liveness.Stall{Symptom: liveness.StuckFollower, Interval: during, Connected: members, Follower: "n3"}}
+	return Violation{Symptom: anomaly.Stalled, Stall: &liveness.Stall{Symptom: liveness.StuckFollower, Interval: during, Connected: members, Follower: "n3"}}
 }
 
 func TestAStoryHasTheIndexesOfAVictimBeforeAndAfterItsRestart(t *testing.T) {
@@ -106,8 +108,8 @@ func TestTheStoryOfALostWriteHasItsIndexAndWhoCommittedIt(t *testing.T) {
 
 func TestTheStoryOfACrashHasItsTopFrames(t *testing.T) {
 	const log = "panic: no such entry\n\ngoroutine 7 [running]:\nmain.(*Log).at(0x1)\n\tstore/log.go:12 +0x1\nmain.(*Node).apply(0x1)\n\tstore/kv.go:40 +0x1\n"
-	exit := ExitOf("n1", log)
-	d := Explain(Run{Output: map[string]string{"n1": log}}, Violation{Symptom: Crashed, Exit: &exit})
+	exit := logs.ExitOf("n1", log)
+	d := Explain(Run{Output: map[string]string{"n1": log}}, Violation{Symptom: anomaly.Crashed, Exit: &exit})
 	requireTold(t, d, "n1 failed in main.Log.at (log.go:12)\n  called by main.Node.apply (kv.go:40)")
 }
 
@@ -144,8 +146,8 @@ func TestAStoryFoldsTheRepeatedElectionsOfOneNode(t *testing.T) {
 }
 
 func TestTheStoryOfAnExitHasTheCallerThatTheLabHasSeen(t *testing.T) {
-	exit := Exit{Node: "n1", Code: 1, Calls: []stacks.Frame{{Function: "main.Disk.save", Line: "disk.go:7"}}}
-	d := Explain(Run{}, Violation{Symptom: Crashed, Exit: &exit})
+	exit := logs.Exit{Node: "n1", Code: 1, Calls: []stacks.Frame{{Function: "main.Disk.save", Line: "disk.go:7"}}}
+	d := Explain(Run{}, Violation{Symptom: anomaly.Crashed, Exit: &exit})
 	requireTold(t, d, "n1 exited in main.Disk.save (disk.go:7)")
 }
 
@@ -164,6 +166,6 @@ func TestTheStoryOfASecondNilPointerHasItsOwnFrames(t *testing.T) {
 		return message + "\n\ngoroutine 7 [running]:\n" + function + "()\n\tstore/kv.go:1 +0x1\n\n"
 	}
 
-	v := Violation{Symptom: Crashed, Function: "main.second", Node: "n1", Logged: message}
+	v := Violation{Symptom: anomaly.Crashed, Function: "main.second", Node: "n1", Logged: message}
 	requireTold(t, Explain(Run{Output: map[string]string{"n1": in("main.first") + in("main.second")}}, v), "n1 failed in main.second")
 }

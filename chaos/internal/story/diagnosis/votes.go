@@ -113,7 +113,7 @@ func (c *incident) proveDoubleVote(grants []grant) bool {
 		c.prove(first.at, first.voter, "%s votes for %s in term %d", first.voter, first.candidate, first.term)
 		c.proveReceived(first, second)
 		c.prove(second.at, second.voter, "%s casts a second vote in term %d, for %s", second.voter, second.term, second.candidate)
-		c.votes = votedTwice | forgotVote.given(c.endsBetween(first.voter, first.at, second.at))
+		c.votes = votedTwice | forgotVote.Given(c.endsBetween(first.voter, first.at, second.at))
 		return true
 	}
 	return false

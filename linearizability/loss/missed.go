@@ -1,4 +1,4 @@
-package verdict
+package loss
 
 import (
 	"cmp"
@@ -6,9 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/story/diagnosis"
-	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
@@ -33,7 +30,7 @@ func MissedWrites(r linearizability.Report, ops []linearizability.Operation) (m 
 	}
 
 	settled := map[string][]linearizability.Operation{}
-	for _, op := range diagnosis.Settled(ops) {
+	for _, op := range Settled(ops) {
 		settled[op.Key] = append(settled[op.Key], op)
 	}
 
@@ -75,7 +72,7 @@ func MissedWrites(r linearizability.Report, ops []linearizability.Operation) (m 
 func missing(ops []linearizability.Operation) bool {
 	var final *linearizability.Operation
 	for i := range ops {
-		if op := &ops[i]; op.Phase == harness.FinalReads && op.Kind == linearizability.Get && op.Outcome == linearizability.OK {
+		if op := &ops[i]; op.Phase == linearizability.FinalReads && op.Kind == linearizability.Get && op.Outcome == linearizability.OK {
 			if final != nil && !leaves(*op, final.Got) {
 				return false
 			}
@@ -111,7 +108,7 @@ func missing(ops []linearizability.Operation) bool {
 		case op.Kind == linearizability.Get || !leaves(op, final.Got):
 		case final.Got != nil && op.Outcome == linearizability.Failed:
 			return false // it has taken effect, at an unknown time
-		case diagnosis.IsRefusedWrite(op), op.Outcome == linearizability.OK: // a refused delete or cas may have
+		case IsRefusedWrite(op), op.Outcome == linearizability.OK: // a refused delete or cas may have
 			last = max(last, op.Call, op.Return)
 		}
 	}
@@ -144,7 +141,7 @@ func returned(ops []linearizability.Operation, value string, wrong *linearizabil
 		read := op.Got != nil && *op.Got == value
 		swapped := op.Swapped && op.Expect == value
 		later := op.Outcome == linearizability.OK && op.Call > wrong.Return
-		counts := op.Phase == harness.FinalReads || server(op) == server(*wrong)
+		counts := op.Phase == linearizability.FinalReads || server(op) == server(*wrong)
 		if (read || swapped) && later && counts {
 			return true
 		}
@@ -162,14 +159,14 @@ func Confirmed(ops []linearizability.Operation, wrong, write linearizability.Ope
 		case op.Key != wrong.Key:
 		case op.Kind == linearizability.Delete && op.Outcome != linearizability.Failed && op.Call > wrong.Call:
 			return false
-		case op.Phase != harness.FinalReads || op.Outcome != linearizability.OK:
+		case op.Phase != linearizability.FinalReads || op.Outcome != linearizability.OK:
 		case (op.Got == nil) != (wrong.Got == nil), op.Got != nil && *op.Got != *wrong.Got:
 			return false
 		default:
 			same = true
 		}
 	}
-	return same && diagnosis.Replaced(ops, write, wrong)
+	return same && Replaced(ops, write, wrong)
 }
 
 // String returns an empty string if both lists are empty.
@@ -181,7 +178,11 @@ func (m Missed) String() string {
 		keys []string
 	}{{"acknowledged writes were lost", m.Lost}, {"writes were intact but reads were stale", m.Old}} {
 		if n := len(list.keys); n > 0 {
-			text := fmt.Sprintf("%s on %s (%s", list.what, humanize.Count(n, "key"), strings.Join(list.keys[:min(n, namedMax)], " "))
+			keys := fmt.Sprintf("%d keys", n)
+			if n == 1 {
+				keys = "1 key"
+			}
+			text := fmt.Sprintf("%s on %s (%s", list.what, keys, strings.Join(list.keys[:min(n, namedMax)], " "))
 			if n > namedMax {
 				text += " …"
 			}

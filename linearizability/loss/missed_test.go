@@ -1,10 +1,9 @@
-package verdict
+package loss
 
 import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
@@ -12,7 +11,7 @@ func TestARefusedWriteInTheFinalReadsIsNoLoss(t *testing.T) {
 	ops := []linearizability.Operation{
 		{ID: 1, Key: "k", Kind: linearizability.Put, Value: "v1", Call: 1, Return: 2},
 		{ID: 2, Key: "k", Kind: linearizability.Put, Value: "v2", Call: 3, Return: 4},
-		{ID: 3, Key: "k", Kind: linearizability.Get, Phase: harness.FinalReads, Call: 5, Return: 6},
+		{ID: 3, Key: "k", Kind: linearizability.Get, Phase: linearizability.FinalReads, Call: 5, Return: 6},
 	}
 	ops[0].Outcome = linearizability.OK
 	ops[1].Outcome = linearizability.Failed
@@ -20,13 +19,13 @@ func TestARefusedWriteInTheFinalReadsIsNoLoss(t *testing.T) {
 
 	report := linearizability.Check(t.Context(), ops, linearizability.Options{})
 	lost := MissedWrites(report, ops).Lost
-	if report.Verdict != Fail || len(lost) > 0 {
+	if report.Verdict != linearizability.Fail || len(lost) > 0 {
 		t.Errorf("got %s with the lost keys %v, want FAIL and none", report.Verdict, lost)
 	}
 }
 
 func TestLostWritesAreSeparatedFromOldReads(t *testing.T) {
-	const put, get, final = linearizability.Put, linearizability.Get, harness.FinalReads
+	const put, get, final = linearizability.Put, linearizability.Get, linearizability.FinalReads
 	type call struct {
 		kind        linearizability.Kind
 		node, value string
@@ -59,7 +58,7 @@ func TestLostWritesAreSeparatedFromOldReads(t *testing.T) {
 			ops = append(ops, op)
 		}
 		report := linearizability.Check(t.Context(), ops, linearizability.Options{})
-		if got := MissedWrites(report, ops).String(); report.Verdict != Fail || got != c.want {
+		if got := MissedWrites(report, ops).String(); report.Verdict != linearizability.Fail || got != c.want {
 			t.Errorf("%s: the verdict is %s, and the missed writes are %q; want FAIL and %q", name, report.Verdict, got, c.want)
 		}
 	}

@@ -1,11 +1,11 @@
-package diagnosis
+package loss
 
 import (
 	"cmp"
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 // Settled returns the history in which only those final reads keep their phase that can prove a loss. The others may be stale: the nodes
@@ -31,7 +31,7 @@ func Settled(ops []operation) []operation {
 }
 
 func isFinalRead(op operation) bool {
-	return op.Phase == harness.FinalReads && isRead(op) && succeeded(op)
+	return op.Phase == linearizability.FinalReads && isRead(op) && succeeded(op)
 }
 
 func servedBy(op operation) string { return cmp.Or(op.ServedBy, op.Node) }
@@ -42,7 +42,7 @@ const lagFactor = 2
 func isSettled(read operation, ofKey []operation, lag time.Duration) bool {
 	last := map[string]operation{}
 	for _, op := range ofKey {
-		if wrote(op) && lag > 0 && read.Call-op.Return < lagFactor*lag {
+		if Wrote(op) && lag > 0 && read.Call-op.Return < lagFactor*lag {
 			return false
 		}
 		if isFinalRead(op) && op.Call >= last[op.Node].Call {
@@ -51,7 +51,7 @@ func isSettled(read operation, ofKey []operation, lag time.Duration) bool {
 	}
 
 	for _, other := range last {
-		if left(other) != left(read) {
+		if Left(other) != Left(read) {
 			return false
 		}
 	}
@@ -60,10 +60,10 @@ func isSettled(read operation, ofKey []operation, lag time.Duration) bool {
 
 // noteLags raises for each node the longest time for which it has missed a write that it had acknowledged itself, and that it showed later.
 func noteLags(lags map[string]time.Duration, ofKey []operation) {
-	unseen := map[content]operation{}
+	unseen := map[Content]operation{}
 	for _, op := range ofKey {
-		if wrote(op) && left(op).exists {
-			unseen[left(op)] = op
+		if Wrote(op) && Left(op).Exists {
+			unseen[Left(op)] = op
 		}
 	}
 
@@ -74,10 +74,10 @@ func noteLags(lags map[string]time.Duration, ofKey []operation) {
 		}
 
 		node := servedBy(read)
-		write, isFirstSight := unseen[left(read)]
+		write, isFirstSight := unseen[Left(read)]
 		if isFirstSight && servedBy(write) == node {
 			lags[node] = max(lags[node], previous[node].Call-write.Return)
-			delete(unseen, left(read))
+			delete(unseen, Left(read))
 		}
 		previous[node] = read
 	}

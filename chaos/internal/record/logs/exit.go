@@ -1,4 +1,15 @@
-package diagnosis
+// Package logs reads what the log of a node says: why the node exited, and which exceptions and errors it reported.
+//
+//	exit := logs.ExitOf("n1", text)
+//	exit.Line   // "2026/01/02 panic: index 7 out of range"
+//	exit.Kind() // "panic index out of range"
+//
+// The package knows the habits of common loggers and runtimes, and nothing about any store. It never decides a verdict: its results only
+// identify and describe a failure that a check has found. Users list these identities in known.yml, so one place in a program must give
+// the same words on each node, with each seed, and in each release of the lab. words.go removes all that varies from a line.
+//
+// Start with [ExitOf] for exits, [Exceptions] for stack traces, and [ErrorsOf] for the other errors.
+package logs
 
 import (
 	"cmp"
@@ -11,6 +22,7 @@ import (
 
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/sets"
+	"raftlab/internal/text/mask"
 	"raftlab/internal/text/stacks"
 )
 
@@ -34,8 +46,8 @@ type Exit struct {
 	At time.Duration `json:"at_ns,omitempty"`
 }
 
-// mayBeDeliberate is false for a panic of Go, and for a signal, whose number a shell adds to 128.
-func (e Exit) mayBeDeliberate() bool {
+// MayBeDeliberate is false for a panic of Go, and for a signal, whose number a shell adds to 128.
+func (e Exit) MayBeDeliberate() bool {
 	bySignal := 128 < e.Code && e.Code < 128+32
 	return !bySignal && !panics.OfGo.MatchString(e.Line)
 }
@@ -45,21 +57,21 @@ var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fa
 
 // ExitOf returns the exit of a node with this log.
 func ExitOf(node, log string) Exit {
-	reason := reasonIn(lastProcess(linesOf(log)))
-	return Exit{Node: node, Line: quoteReason(reason)}
+	reason := reasonIn(lastProcess(LinesOf(log)))
+	return Exit{Node: node, Line: QuoteReason(reason)}
 }
 
 // lastProcess returns the end of a log. A log has no mark for a restart, but a program begins with the same line each time. A line that
 // repeats at once is no such beginning.
 func lastProcess(lines []string) []string {
 	tail := lines[max(0, len(lines)-reportLinesMax):]
-	if len(lines) < 2 || shape(lines[0]) == "" || shape(lines[0]) == shape(lines[1]) {
+	if len(lines) < 2 || Shape(lines[0]) == "" || Shape(lines[0]) == Shape(lines[1]) {
 		return tail
 	}
 
-	first := shape(lines[0])
+	first := Shape(lines[0])
 	for i, line := range slices.Backward(tail) {
-		if shape(line) == first {
+		if Shape(line) == first {
 			return tail[i:]
 		}
 	}
@@ -87,12 +99,12 @@ func newException(lines []string) (last string) {
 		case name == "":
 		case text == end:
 			return end
-		case survived[shape(text)] && shape(text) == shape(last):
+		case survived[Shape(text)] && Shape(text) == Shape(last):
 			last = ""
-		case !survived[shape(text)] && len(lines)-i <= tailLines && !panics.OfNetwork(text):
+		case !survived[Shape(text)] && len(lines)-i <= tailLines && !panics.OfNetwork(text):
 			last = text
 		}
-		survived[shape(text)] = true
+		survived[Shape(text)] = true
 	}
 	return last
 }
@@ -104,7 +116,7 @@ var wordOrComparison = regexp.MustCompile(`[\pL\pN]+|[<>=!]=| [<>] `)
 func (e Exit) Kind() string {
 	message := messageOf(e.Line)
 	if !panics.GivesUp.MatchString(message) {
-		return cmp.Or(wordsOf(e.Node, e.Line), shape(withoutName(e.Node, e.Line)))
+		return cmp.Or(WordsOf(e.Node, e.Line), Shape(withoutName(e.Node, e.Line)))
 	}
 	return assertionIn(withoutName(e.Node, withoutStamps(message)))
 }
@@ -145,17 +157,39 @@ func (e Exit) HasReason(node, line string) bool {
 func WithRoutine(exits []Exit, all []string, logs map[string]string) []Exit {
 	exits = slices.Clone(exits)
 	for i, e := range exits {
-		if e.Line == "" || isError(e.Line) || panics.GivesUp.MatchString(e.Line) || fatal.MatchString(e.Line) {
+		if e.Line == "" || IsError(e.Line) || panics.GivesUp.MatchString(e.Line) || fatal.MatchString(e.Line) {
 			continue
 		}
 
-		words := shape(e.Line)
-		isAlike := func(line string) bool { return shape(quote(line)) == words }
+		words := Shape(e.Line)
+		isAlike := func(line string) bool { return Shape(Quote(line)) == words }
 		logged := 0
 		for _, log := range logs {
-			logged += len(sets.Filter(linesOf(log), isAlike))
+			logged += len(sets.Filter(LinesOf(log), isAlike))
 		}
 		exits[i].Routine = logged > max(len(exits), len(sets.Filter(all, isAlike)))
 	}
 	return exits
+}
+
+// LastWords returns why a process with this log has ended, and the first line of each panic or stack from there on.
+func LastWords(log string) (line string, reports []string) {
+	lines := LinesOf(mask.Plain(log))
+	lines = lines[max(0, len(lines)-reportLinesMax):]
+	reason := reasonIn(lines)
+
+	for i, text := range slices.Backward(lines) {
+		if !strings.HasPrefix(reason, text) && !strings.Contains(text, reason) { // a reason can have two lines
+			continue
+		}
+		for _, report := range panics.Find(strings.Join(lines[i:], "\n")) {
+			reports = append(reports, report.First)
+		}
+		break
+	}
+	return QuoteReason(reason), reports
+}
+
+func reasonIn(lines []string) string {
+	return cmp.Or(lastMatch(lines, panics.GivesUp), newException(lines), lastMatch(lines, fatal), lastMessage(lines))
 }

@@ -1,9 +1,11 @@
-package diagnosis
+package logs
 
 import (
 	"regexp"
 	"strings"
+	"unicode"
 
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/text/mask"
 )
@@ -33,8 +35,8 @@ var (
 	smallNumber = regexp.MustCompile(`^\d{1,3} [a-z]+ `)
 )
 
-// gist returns a line of a log for a title.
-func gist(line string) string {
+// Gist returns a line of a log for a title.
+func Gist(line string) string {
 	text := []rune(withoutStamps(line))
 	if len(text) <= gistHead+gistTail {
 		return string(text)
@@ -58,8 +60,8 @@ func withoutStamps(line string) string {
 // reasonWordsMax leaves room for the end of a wrapped error.
 const reasonWordsMax = 24
 
-// wordsOf returns the words of a node's line that are the same on each node, in each run, and after an edit of the program.
-func wordsOf(node, line string) string {
+// WordsOf returns the words of a node's line that are the same on each node, in each run, and after an edit of the program.
+func WordsOf(node, line string) string {
 	return firstWords(withoutName(node, withoutStamps(line)), reasonWordsMax)
 }
 
@@ -68,4 +70,32 @@ func withoutName(node, line string) string {
 		return line
 	}
 	return regexp.MustCompile(`\b`+regexp.QuoteMeta(node)+`\b`).ReplaceAllString(line, "")
+}
+
+// shapeWordsMax leaves out the later words of a line, which are mostly keys and units.
+const shapeWordsMax = 12
+
+// Shape is equal for two lines from one place in a program.
+func Shape(line string) string { return firstWords(messageOf(line), shapeWordsMax) }
+
+// firstWords returns so many words of a line that have no digit.
+func firstWords(line string, count int) string {
+	var words []string
+	for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		if !strings.ContainsFunc(word, unicode.IsDigit) {
+			words = append(words, word)
+		}
+		if len(words) == count {
+			break
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+var leadingTime = regexp.MustCompile(`^(\[|(time|ts)="?)?(\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?[\]"]?\s+`)
+
+// Quote returns a line of a log as plain text, without the time at its start.
+func Quote(line string) string {
+	line = leadingTime.ReplaceAllString(strings.TrimSpace(mask.Plain(line)), "")
+	return humanize.Printable(humanize.Shorten(strings.ToValidUTF8(line, "\uFFFD"), fault.QuotedMax))
 }

@@ -1,4 +1,4 @@
-package diagnosis
+package logs
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/internal/text/mask"
 )
@@ -55,7 +56,7 @@ func ErrorsOf(logs map[string][]records.LogLine, exits []Exit, reports []string)
 				continue
 			}
 
-			quoted := strings.TrimSuffix(quoteReason(line.Text), "…")
+			quoted := strings.TrimSuffix(QuoteReason(line.Text), "…")
 			if !slices.ContainsFunc(told, func(text string) bool { return strings.Contains(text, quoted) }) {
 				first[words] = line.At
 			}
@@ -101,4 +102,42 @@ func errorWordsOf(line string, nodes []string) string {
 		text = withoutName(node, text)
 	}
 	return firstWords(onlyHex.ReplaceAllString(text, " "), reasonWordsMax)
+}
+
+var (
+	// errorLevel matches the level of a logger for errors, or a message that begins as one.
+	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?|EMER|SEVERE)\b|^[EF]\d{4} \d|` +
+		`(?i:(level|lvl|severity)\W{1,3}(error|fatal|panic|crit)|(^|[\d\]] )(error|fatal)\b|\[(error|fatal)\])`)
+
+	// ofFault matches the errors that a fault causes in a correct store, beside those of panics.OfNetwork.
+	ofFault = regexp.MustCompile(`(?i)\bEOF\b|no route|no such host|input/output error|I/O error|no space left|disk is full`)
+)
+
+// errorWords has a part of each match of errorLevel and thrown in lower case, because package regexp is too slow for each line of a log.
+var errorWords = []string{"err", "fatal", "panic", "crit", "emer", "severe", "exception", "terminate", "assertion"}
+
+// IsError reports whether a line has the level of an error, or names an exception.
+func IsError(line string) bool {
+	lower := strings.ToLower(line)
+	hasWord := slices.ContainsFunc(errorWords, func(word string) bool { return strings.Contains(lower, word) })
+	mayBeOfGlog := strings.HasPrefix(line, "E") || strings.HasPrefix(line, "F")
+	return (hasWord || mayBeOfGlog) && (errorLevel.MatchString(line) || thrown.MatchString(line))
+}
+
+// ErrorIn returns the words of a line, unless it is no error or a fault explains it.
+func ErrorIn(node string, line records.LogLine) string {
+	if !isOwnError(line.Text) {
+		return ""
+	}
+	return WordsOf(node, line.Text)
+}
+
+// isOwnError reports whether a line is an error that no fault explains.
+func isOwnError(line string) bool {
+	if !IsError(line) {
+		return false
+	}
+
+	message := messageOf(line)
+	return !panics.OfNetwork(message) && !ofFault.MatchString(message)
 }

@@ -1,4 +1,4 @@
-package diagnosis
+package anomaly
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
+	"raftlab/linearizability/loss"
 )
 
 // The verdict does not depend on the further checks of a history, so they have small limits.
@@ -22,19 +23,19 @@ const (
 // signature recognizes a symptom.
 type signature struct {
 	symptom  Symptom
-	shows    func(*trace, miss) bool
-	explains func(*trace, operation) bool // whether the bug behind it may have spoiled a reply
+	shows    func(*Trace, loss.Miss) bool
+	explains func(*Trace, operation) bool // whether the bug behind it may have spoiled a reply
 }
 
 // signatures begins with the symptoms that explain the fewest replies. After a lost write, any reply may be wrong.
 var signatures = []signature{
-	{DeposedRead, (*trace).readAtDeposedLeader, func(t *trace, op operation) bool { return isRead(op) && t.outdated(op) }},
-	{DeposedWrite, (*trace).writeAtDeposedLeader, func(t *trace, op operation) bool { return !isRead(op) && t.outdated(op) }},
-	{NewLeaderRead, (*trace).readAtNewLeader, func(t *trace, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
-	{LostWrite, (*trace).lost, func(*trace, operation) bool { return false }},
-	{LeaderRead, (*trace).readAtLeader, anyRead},
-	{FollowerRead, (*trace).readAtFollower, func(t *trace, op operation) bool { return isRead(op) && !t.ledThroughout(op) }},
-	{StaleRead, (*trace).readAlone, func(*trace, operation) bool { return false }},
+	{DeposedRead, (*Trace).readAtDeposedLeader, func(t *Trace, op operation) bool { return isRead(op) && t.Outdated(op) }},
+	{DeposedWrite, (*Trace).writeAtDeposedLeader, func(t *Trace, op operation) bool { return !isRead(op) && t.Outdated(op) }},
+	{NewLeaderRead, (*Trace).readAtNewLeader, func(t *Trace, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
+	{LostWrite, (*Trace).lost, func(*Trace, operation) bool { return false }},
+	{LeaderRead, (*Trace).readAtLeader, anyRead},
+	{FollowerRead, (*Trace).readAtFollower, func(t *Trace, op operation) bool { return isRead(op) && !t.LedThroughout(op) }},
+	{StaleRead, (*Trace).readAlone, func(*Trace, operation) bool { return false }},
 }
 
 // Separate returns a violation for each symptom in a history of registers whose check has this report. It returns nothing if no node has
@@ -46,15 +47,15 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	if len(report.Failing()) == 0 {
 		return nil
 	}
-	t := newTrace(run)
-	if len(t.elections) == 0 {
+	t := NewTrace(run)
+	if len(t.Elections) == 0 {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, roundsWithin)
 	defer cancel()
 
-	s := separation{trace: t, aside: map[int64]bool{}}
+	s := separation{Trace: t, aside: map[int64]bool{}}
 	open := t.violationsOf(report)
 	for round := 0; round < roundsMax && len(open) > 0; round++ {
 		if !s.recognizeRefusal(open) && !s.recognize(open) {
@@ -79,10 +80,10 @@ func (s *separation) findVoidWrite(ctx context.Context) {
 	}
 
 	for _, write := range s.Operations {
-		if !wrote(write) || !s.voidWrite(write) || ctx.Err() != nil {
+		if !loss.Wrote(write) || !s.voidWrite(write) || ctx.Err() != nil {
 			continue
 		}
-		healed := s.isolatedUntil(write)
+		healed := s.IsolatedUntil(write)
 		if healed == 0 || healed > write.Return {
 			continue
 		}
@@ -92,9 +93,9 @@ func (s *separation) findVoidWrite(ctx context.Context) {
 		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Call, b.Call) })
 
 		for _, v := range s.check(ctx, ops) {
-			m, isMiss := s.missOf(v)
-			if isMiss && m.write.ID == write.ID && s.writeAtDeposedLeader(m) {
-				v.Sentence += fmt.Sprintf("; %s could not commit it before the heal at %v", s.server(write), humanize.Duration(healed))
+			m, isMiss := s.MissOf(v)
+			if isMiss && m.Write.ID == write.ID && s.writeAtDeposedLeader(m) {
+				v.Sentence += fmt.Sprintf("; %s could not commit it before the heal at %v", s.Server(write), humanize.Duration(healed))
 				s.name(v, DeposedWrite)
 				return
 			}
@@ -110,21 +111,21 @@ func (s *separation) findConflict(ctx context.Context, failed []Violation) {
 	}
 
 	clear(s.aside)
-	s.doubt(s.mayBeLogged)
+	s.doubt(s.MayBeLogged)
 	s.setAside(failed, anyRead)
 	for _, v := range s.check(ctx, s.rest(failed)) {
 		s.name(v, Conflict)
 	}
 }
 
-func anyRead(_ *trace, op operation) bool { return isRead(op) }
+func anyRead(_ *Trace, op operation) bool { return isRead(op) }
 
-func (t *trace) check(ctx context.Context, ops []operation) []Violation {
+func (t *Trace) check(ctx context.Context, ops []operation) []Violation {
 	return t.violationsOf(linearizability.Check(ctx, ops, linearizability.Options{MemoryBytes: roundBytes}))
 }
 
 // violationsOf returns those of all failed keys, the earliest first, and without symptoms.
-func (t *trace) violationsOf(report linearizability.Report) (all []Violation) {
+func (t *Trace) violationsOf(report linearizability.Report) (all []Violation) {
 	for _, k := range report.Failing() {
 		if k.Explanation == nil || len(k.Explanation.Operations) == 0 {
 			continue
@@ -132,9 +133,9 @@ func (t *trace) violationsOf(report linearizability.Report) (all []Violation) {
 
 		v := Violation{Key: k.Key, Explanation: *k.Explanation}
 		for _, id := range v.Operations {
-			v.At = max(v.At, end(t.byID[id]))
+			v.At = max(v.At, end(t.ByID[id]))
 		}
-		all = append(all, t.blameStaleRead(v))
+		all = append(all, t.BlameStaleRead(v))
 	}
 
 	slices.SortStableFunc(all, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
@@ -143,7 +144,7 @@ func (t *trace) violationsOf(report linearizability.Report) (all []Violation) {
 
 // separation is the state of one call of Separate.
 type separation struct {
-	*trace
+	*Trace
 	aside map[int64]bool
 	named []Violation
 }
@@ -163,8 +164,8 @@ func (s *separation) name(v Violation, symptom Symptom) {
 func (s *separation) recognize(open []Violation) bool {
 	for _, sign := range signatures {
 		for _, v := range open {
-			m, isMiss := s.missOf(v)
-			if !isMiss || s.has(sign.symptom) || !sign.shows(s.trace, m) {
+			m, isMiss := s.MissOf(v)
+			if !isMiss || s.has(sign.symptom) || !sign.shows(s.Trace, m) {
 				continue
 			}
 
@@ -178,14 +179,14 @@ func (s *separation) recognize(open []Violation) bool {
 
 // setAside keeps the final reads that are Settled, because they show what is lost. It also keeps each read of a value that no write can have left by then,
 // because no lag explains that.
-func (s *separation) setAside(open []Violation, explains func(*trace, operation) bool) {
+func (s *separation) setAside(open []Violation, explains func(*Trace, operation) bool) {
 	ops := s.rest(open)
 	offered := firstOffers(ops)
 
 	for _, op := range ops {
-		since, written := offered[keyValue{op.Key, left(op).value}]
+		since, written := offered[keyValue{op.Key, loss.Left(op).Value}]
 		invented := isRead(op) && op.Got != nil && (!written || op.Return < since)
-		if succeeded(op) && op.Phase != harness.FinalReads && !invented && explains(s.trace, op) {
+		if succeeded(op) && op.Phase != harness.FinalReads && !invented && explains(s.Trace, op) {
 			s.aside[op.ID] = true
 		}
 	}
@@ -197,7 +198,7 @@ type keyValue struct{ key, value string }
 func firstOffers(ops []operation) map[keyValue]time.Duration {
 	offered := map[keyValue]time.Duration{}
 	for _, op := range ops {
-		mayWrite := wrote(op) || !isRead(op) && !succeeded(op) && op.Outcome != linearizability.Failed
+		mayWrite := loss.Wrote(op) || !isRead(op) && !succeeded(op) && op.Outcome != linearizability.Failed
 		value := keyValue{op.Key, op.Value}
 		since, known := offered[value]
 		if mayWrite && (!known || op.Call < since) {
@@ -212,7 +213,7 @@ func (s *separation) skip(open []Violation) {
 	for _, v := range open {
 		s.aside[v.Operations[0]] = true
 
-		_, isMiss := s.missOf(v)
+		_, isMiss := s.MissOf(v)
 		if isMiss {
 			s.name(v, MissedWrite)
 		} else {
@@ -224,7 +225,7 @@ func (s *separation) skip(open []Violation) {
 // rest returns the history of the keys that still fail.
 func (s *separation) rest(open []Violation) (ops []operation) {
 	for _, v := range open {
-		for _, op := range s.byKey[v.Key] {
+		for _, op := range s.ByKey[v.Key] {
 			if s.aside[op.ID] {
 				op.Result = linearizability.Result{Outcome: linearizability.Unknown}
 			}
@@ -250,7 +251,7 @@ func (s *separation) result() []Violation {
 		case FollowerRead: // the follower may have asked the leader
 			return s.has(LeaderRead)
 		case StaleRead:
-			mayFollowFromLoss := s.has(LostWrite) && s.faultBegan(0, v.At)
+			mayFollowFromLoss := s.has(LostWrite) && s.FaultBegan(0, v.At)
 			return mayFollowFromLoss || slices.ContainsFunc(s.named, func(other Violation) bool { return s.tellsMore(other, v) })
 		case Unordered:
 			return len(s.named) > 1
@@ -261,13 +262,13 @@ func (s *separation) result() []Violation {
 
 // followsFromDamage reports whether the bug that has lost a write can explain a stale read too. A deposed leader that has changed the members
 // may have a majority of its own. A new leader may lack the write for good, unless it has returned it later.
-func (t *trace) followsFromDamage(v Violation) bool {
-	m, _ := t.missOf(v)
-	node := t.server(m.wrong)
+func (t *Trace) followsFromDamage(v Violation) bool {
+	m, _ := t.MissOf(v)
+	node := t.Server(m.Wrong)
 	if v.Symptom == DeposedRead {
-		return t.happened(changedMembers, node, t.leaderOf(t.before(m.wrong).Term).At, v.At)
+		return t.Happened(ChangedMembers, node, t.LeaderOf(t.StatusBefore(m.Wrong).Term).At, v.At)
 	}
 
-	back, cameBack := t.comeback(m)
-	return !cameBack || t.server(back) != node
+	back, cameBack := t.Comeback(m)
+	return !cameBack || t.Server(back) != node
 }

@@ -1,4 +1,4 @@
-package diagnosis
+package logs
 
 import (
 	"encoding/json"
@@ -80,8 +80,8 @@ func messageOf(line string) string {
 	return strings.Join(valuesOf(fields, slices.Concat(messageFields, errorFields)), ": ")
 }
 
-// readable is like quote, but has of a structured line only its level, its message, its error, and its positions in the Raft log.
-func readable(line string) string {
+// Readable is like quote, but has of a structured line only its level, its message, its error, and its positions in the Raft log.
+func Readable(line string) string {
 	fields := fieldsOf(line)
 	text := messageOf(line)
 	if level := valuesOf(fields, levelFields); len(level) > 0 {
@@ -94,19 +94,19 @@ func readable(line string) string {
 			text += " " + name + "=" + fields[name]
 		}
 	}
-	return quote(text)
+	return Quote(text)
 }
 
-// quoteReason is like quote, but keeps the message of a long structured line, wherever it stands.
-func quoteReason(line string) string {
+// QuoteReason is like quote, but keeps the message of a long structured line, wherever it stands.
+func QuoteReason(line string) string {
 	const headMax = fault.QuotedMax / 2
 
-	quoted := quote(line)
+	quoted := Quote(line)
 	message := messageOf(line)
 	if fieldsOf(line) == nil || messageOf(quoted) == message {
 		return quoted
 	}
 
 	head := strings.TrimSuffix(humanize.Shorten(quoted, headMax), "…")
-	return head + skippedFields + strconv.Quote(quote(message))
+	return head + skippedFields + strconv.Quote(Quote(message))
 }

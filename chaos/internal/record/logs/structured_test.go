@@ -1,4 +1,4 @@
-package diagnosis
+package logs
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ func TestAStructuredExitIsKnownByItsMessageAndItsError(t *testing.T) {
 		if want := "Failed to create Raft node checksum mismatch at offset"; exit.Kind() != want {
 			t.Errorf("got the kind %q from %s", exit.Kind(), exit.Line)
 		}
-		if shown := readable(exit.Line); !strings.HasSuffix(shown, "Failed to create Raft node: checksum mismatch at offset 7") {
+		if shown := Readable(exit.Line); !strings.HasSuffix(shown, "Failed to create Raft node: checksum mismatch at offset 7") {
 			t.Errorf("the user reads %q", shown)
 		}
 	}

@@ -1,4 +1,4 @@
-package diagnosis
+package anomaly
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 
 // Earliest returns the first violation of a failed history, without a symptom. It is for the runs of which Separate returns nothing.
 func Earliest(ctx context.Context, run Run, report linearizability.Report) (first Violation, found bool) {
-	t := newTrace(run)
+	t := NewTrace(run)
 	failed := t.violationsOf(report)
 	if len(failed) == 0 {
 		return first, false
@@ -44,7 +44,7 @@ func (s *separation) findEarliest(ctx context.Context, failed []Violation) {
 }
 
 // violationsBefore checks ever shorter prefixes of the history of the failed keys, and yields the violations of each.
-func (t *trace) violationsBefore(ctx context.Context, failed []Violation, until time.Duration) iter.Seq[[]Violation] {
+func (t *Trace) violationsBefore(ctx context.Context, failed []Violation, until time.Duration) iter.Seq[[]Violation] {
 	return func(yield func([]Violation) bool) {
 		for range roundsMax {
 			earlier := t.check(ctx, t.prefix(failed, until))
@@ -57,31 +57,31 @@ func (t *trace) violationsBefore(ctx context.Context, failed []Violation, until 
 }
 
 // prefix returns the history of some keys as it was just before a time. An operation that was still open has an unknown outcome.
-func (t *trace) prefix(keys []Violation, until time.Duration) []operation {
+func (t *Trace) prefix(keys []Violation, until time.Duration) []operation {
 	open := map[int64]bool{}
 	for _, op := range t.Operations {
 		open[op.ID] = op.Return >= until
 	}
 
-	ops := (&separation{trace: t, aside: open}).rest(keys)
+	ops := (&separation{Trace: t, aside: open}).rest(keys)
 	return slices.DeleteFunc(ops, func(op operation) bool { return op.Call >= until })
 }
 
 // backdate lets a violation stand for its symptom, if that has only been seen later.
 func (s *separation) backdate(v Violation) {
-	m, isMiss := s.missOf(v)
+	m, isMiss := s.MissOf(v)
 	if !isMiss {
 		return
 	}
 
 	v.Symptom = MissedWrite
-	if i := slices.IndexFunc(signatures, func(sign signature) bool { return sign.shows(s.trace, m) }); i >= 0 {
+	if i := slices.IndexFunc(signatures, func(sign signature) bool { return sign.shows(s.Trace, m) }); i >= 0 {
 		v.Symptom = signatures[i].symptom
 	}
 
 	// In a run with stale reads, a read that misses a write before any fault is one of them.
 	hasStaleReads := slices.ContainsFunc(s.named, func(named Violation) bool { return named.Symptom.Class() == StaleRead })
-	if v.Symptom == MissedWrite && hasStaleReads && isRead(m.wrong) && !s.faultBegan(0, v.At) {
+	if v.Symptom == MissedWrite && hasStaleReads && isRead(m.Wrong) && !s.FaultBegan(0, v.At) {
 		v.Symptom = StaleRead
 	}
 	if v.Symptom.Class() == StaleRead && hasStaleReads {
@@ -96,7 +96,7 @@ func (s *separation) backdate(v Violation) {
 }
 
 // tellsMore reports whether a stale read at a node with a known role can stand for one without: no fault began between them.
-func (t *trace) tellsMore(precise, plain Violation) bool {
+func (t *Trace) tellsMore(precise, plain Violation) bool {
 	hasRole := precise.Symptom != StaleRead && precise.Symptom.Class() == StaleRead
-	return hasRole && !t.faultBegan(plain.At, precise.At)
+	return hasRole && !t.FaultBegan(plain.At, precise.At)
 }

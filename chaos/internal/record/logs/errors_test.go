@@ -1,4 +1,4 @@
-package diagnosis
+package logs
 
 import (
 	"fmt"

@@ -1,16 +1,14 @@
-package diagnosis
+package anomaly
 
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/record/records"
+	"raftlab/chaos/internal/record/logs"
 )
 
 // This file reads from a stall what tells its bug from others: who was stuck in which state, and which error the store has logged.
@@ -18,30 +16,11 @@ import (
 // errorsMax limits the errors of one stall.
 const errorsMax = 8
 
-// noStatus is the state of a node that does not answer.
-const noStatus = "no status"
-
-var (
-	// errorLevel matches the level of a logger for errors, or a message that begins as one.
-	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?|EMER|SEVERE)\b|^[EF]\d{4} \d|` +
-		`(?i:(level|lvl|severity)\W{1,3}(error|fatal|panic|crit)|(^|[\d\]] )(error|fatal)\b|\[(error|fatal)\])`)
-
-	// ofFault matches the errors that a fault causes in a correct store, beside those of panics.OfNetwork.
-	ofFault = regexp.MustCompile(`(?i)\bEOF\b|no route|no such host|input/output error|I/O error|no space left|disk is full`)
-)
-
-// errorWords has a part of each match of errorLevel and thrown in lower case, because package regexp is too slow for each line of a log.
-var errorWords = []string{"err", "fatal", "panic", "crit", "emer", "severe", "exception", "terminate", "assertion"}
-
-func isError(line string) bool {
-	lower := strings.ToLower(line)
-	hasWord := slices.ContainsFunc(errorWords, func(word string) bool { return strings.Contains(lower, word) })
-	mayBeOfGlog := strings.HasPrefix(line, "E") || strings.HasPrefix(line, "F")
-	return (hasWord || mayBeOfGlog) && (errorLevel.MatchString(line) || thrown.MatchString(line))
-}
+// NoStatus is the state of a node that does not answer.
+const NoStatus = "no status"
 
 // Identify returns the stall with its fields State, Error and Errors. A node that has ended by itself is not stuck, so its log does not count.
-func Identify(run Run, s liveness.Stall, exits []Exit) liveness.Stall {
+func Identify(run Run, s liveness.Stall, exits []logs.Exit) liveness.Stall {
 	stuck := s.Connected
 	if s.Symptom == liveness.StuckFollower {
 		stuck = []string{s.Follower}
@@ -70,7 +49,7 @@ func Identify(run Run, s liveness.Stall, exits []Exit) liveness.Stall {
 // stateOf returns the usual role during a stall of the node that was closest to leading.
 func (r Run) stateOf(nodes []string, s liveness.Stall) string {
 	rank := func(role string) int {
-		return slices.IndexFunc([]string{noStatus, "follower", "candidate", leaderRole}, func(word string) bool { return strings.Contains(role, word) })
+		return slices.IndexFunc([]string{NoStatus, "follower", "candidate", leaderRole}, func(word string) bool { return strings.Contains(role, word) })
 	}
 
 	var roles []string
@@ -78,22 +57,22 @@ func (r Run) stateOf(nodes []string, s liveness.Stall) string {
 		roles = append(roles, r.usualRole(node, s))
 	}
 	if len(roles) == 0 {
-		return noStatus
+		return NoStatus
 	}
 	return slices.MaxFunc(roles, func(a, b string) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a, b)) })
 }
 
 func (r Run) usualRole(node string, s liveness.Stall) string {
 	counts := map[string]int{}
-	usual := noStatus
+	usual := NoStatus
 	for _, sample := range r.Samples[node] {
 		if sample.At < s.From || sample.At > s.To {
 			continue
 		}
 
-		role := noStatus
+		role := NoStatus
 		if sample.Status != nil {
-			role = cmp.Or(shape(sample.Status.Role), noStatus)
+			role = cmp.Or(logs.Shape(sample.Status.Role), NoStatus)
 		}
 		counts[role]++
 		if counts[role] > counts[usual] {
@@ -120,13 +99,13 @@ func (r Run) errorsAround(s liveness.Stall, stuck []string) (all []loggedError) 
 
 	for _, node := range slices.Sorted(maps.Keys(r.Logs)) {
 		isStuck := slices.Contains(stuck, node)
-		since := s.From - stallEdge
+		since := s.From - StallEdge
 		if isStuck {
-			since = min(since, r.lastProgress(node, s)-stallEdge)
+			since = min(since, r.lastProgress(node, s)-StallEdge)
 		}
 
 		for _, line := range r.Logs[node] {
-			words := errorIn(node, line)
+			words := logs.ErrorIn(node, line)
 			isUntimed := line.At == 0
 			if words == "" || line.At > s.To {
 				continue
@@ -149,10 +128,10 @@ func (r Run) errorsAround(s liveness.Stall, stuck []string) (all []loggedError) 
 	}
 
 	for i, e := range all {
-		all[i].survived = survived[e.words] && (e.count < repeatedMin || e.first == 0)
+		all[i].survived = survived[e.words] && (e.count < RepeatedMin || e.first == 0)
 	}
 	slices.SortStableFunc(all, func(a, b loggedError) int {
-		return cmp.Or(falseFirst(b.ofStuck, a.ofStuck), falseFirst(b.count >= repeatedMin, a.count >= repeatedMin), cmp.Compare(a.first, b.first))
+		return cmp.Or(logs.FalseFirst(b.ofStuck, a.ofStuck), logs.FalseFirst(b.count >= RepeatedMin, a.count >= RepeatedMin), cmp.Compare(a.first, b.first))
 	})
 	return all
 }
@@ -173,24 +152,6 @@ func (r Run) advancesAfter(node string, at time.Duration) bool {
 		}
 	}
 	return applied == 0
-}
-
-// errorIn returns the words of a line, unless it is no error or a fault explains it.
-func errorIn(node string, line records.LogLine) string {
-	if !isOwnError(line.Text) {
-		return ""
-	}
-	return wordsOf(node, line.Text)
-}
-
-// isOwnError reports whether a line is an error that no fault explains.
-func isOwnError(line string) bool {
-	if !isError(line) {
-		return false
-	}
-
-	message := messageOf(line)
-	return !panics.OfNetwork(message) && !ofFault.MatchString(message)
 }
 
 // lastProgress returns when a stuck follower last raised its applied index, or else when the cluster last acknowledged a write.
@@ -214,3 +175,10 @@ func (r Run) lastProgress(node string, s liveness.Stall) (at time.Duration) {
 	}
 	return at
 }
+
+const (
+	// RepeatedMin is how often a node must log a line during a stall, for the story to quote it.
+	RepeatedMin = 3
+	// StallEdge is the time at each end of a stall in which a status may still, or already, show a cluster that works.
+	StallEdge = time.Second
+)

@@ -1,10 +1,12 @@
-package diagnosis
+package logs
 
 import (
 	"os"
 	"strings"
 	"testing"
 )
+
+const traceback = "Traceback (most recent call last):\n  File \"store.py\", line 7, in apply\n    raise KeyError\n"
 
 func TestACrashIsKnownByItsReasonFarFromTheEnd(t *testing.T) {
 	dump := "*** Check failure stack trace: ***\n/lib/libc.so.6(__assert_fail+0x42)\n" + strings.Repeat("/server(main+0x41)\n", 500)
