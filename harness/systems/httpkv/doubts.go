@@ -155,15 +155,25 @@ func (in *interpreter) question() error {
 	}
 
 	// No effect settles a reply: a write that has none was either refused or lost.
-	example := open[0]
+	why := in.store.wrong(string(unknown), "these undeclared replies may hide a lost write, a lost key or a corrupt value: %s · "+
+		"declare any that is no refusal or timeout first, as in %s", strings.Join(replies, " · "), in.successLine(open[0]))
+	return control.Question{Why: why.Error(), Unknown: in.store.lineWith(unknown, wide...).inYAML()}
+}
+
+// successLine shows how to declare a reply as a success. If the store has another reply for that, this one may well be a refusal, which
+// would cause false violations there. The line then has a placeholder for the text.
+func (in *interpreter) successLine(u undeclaredReply) Line {
 	success := confirmed
-	if example.status >= 300 {
+	if u.status >= 300 {
 		success = missing
 	}
-	why := in.store.wrong(string(unknown), "these undeclared replies may hide a lost write, a lost key or a corrupt value: %s · "+
-		"declare any that is no refusal or timeout first, as in %s", strings.Join(replies, " · "),
-		in.store.lineWith(success, example.operation+" "+example.pattern))
-	return control.Question{Why: why.Error(), Unknown: in.store.lineWith(unknown, wide...).inYAML()}
+
+	pattern := u.pattern
+	hasOther := len(in.store.Replies.items(success)) > 0 || success == confirmed && in.doubts.confirmsEmpty
+	if hasOther {
+		pattern = fmt.Sprint(u.status, " TEXT")
+	}
+	return in.store.lineWith(success, u.operation+" "+pattern)
 }
 
 // wideItems returns items of Unknown for a reply and all others like it, so that the next error text raises no new question. Unknown

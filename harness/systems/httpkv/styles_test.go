@@ -322,7 +322,7 @@ func TestOneUndeclared2xxToAWriteKeepsARunFromPassing(t *testing.T) {
 		send(t, store, operation(linearizability.Put), replying("204"))
 		send(t, store, operation(kind), replying("200 maybe"))
 
-		if err := store.Err(); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("confirmed: '%s 200 =maybe'", kind)) {
+		if err := store.Err(); !strings.Contains(fmt.Sprint(err), "status 200 maybe ·") {
 			t.Errorf("after a %s, got the error %v", kind, err)
 		}
 	}
@@ -499,6 +499,16 @@ func TestTheTrialLearnsTheReplyForADeletedKey(t *testing.T) {
 
 	_, err := fitting().Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
 	if !strings.Contains(fmt.Sprint(err), `missing: [404, '200 {"deleted":true}']`) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestTheExampleOfAConfirmationQuotesNoReplyThatMayBeARefusal(t *testing.T) {
+	store := described()
+	store.Replies.Confirmed = []string{`200 "ok":true`}
+	send(t, store, operation(linearizability.Put), replying(`200 {"ok":false,"error":"no leader"}`))
+
+	if err := store.Err(); !strings.Contains(fmt.Sprint(err), `confirmed: ['200 "ok":true', put 200 TEXT]`) {
 		t.Errorf("got the error %v", err)
 	}
 }

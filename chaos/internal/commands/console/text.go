@@ -12,8 +12,25 @@ import (
 // Indent aligns text with the text after a label, such as "report  ".
 const Indent = "        "
 
-// Paragraph returns the text as indented lines.
+// lineToAdd matches the advice to add a line to the compose file, and the separator from the next sentence.
+var lineToAdd = regexp.MustCompile(`(add this (?:to x-raftlab|under http):) ((?: *(?:'[^']*'|[^;· ]))+)[;· ]*`)
+
+// Paragraph returns the text as indented lines. A line to add stays whole and by itself, so that the user can paste it.
 func Paragraph(text string) string {
+	at := lineToAdd.FindStringSubmatchIndex(text)
+	if at == nil {
+		return wrapIndented(text)
+	}
+
+	before, line, after := text[:at[3]], text[at[4]:at[5]], text[at[1]:]
+	lines := wrapIndented(before) + Indent + line + "\n"
+	if after != "" {
+		lines += Paragraph(after)
+	}
+	return lines
+}
+
+func wrapIndented(text string) string {
 	return Indent + strings.Join(humanize.Wrap(text, humanize.LineMax-len(Indent)), "\n"+Indent) + "\n"
 }
 

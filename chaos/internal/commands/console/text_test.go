@@ -29,3 +29,18 @@ func TestTheConsoleNamesProblemsOfTheClientProgram(t *testing.T) {
 		t.Errorf("the console names the problems %q, want %q", got, want)
 	}
 }
+
+func TestALineToAddIsNeverWrapped(t *testing.T) {
+	long := strings.Repeat("no  leader; · ", 10)
+	for advice, line := range map[string]string{
+		"add this under http:":   "unknown: ['put 200 " + long + "', delete 200]",
+		"add this to x-raftlab:": "harmless: 'it''s " + long + "'",
+	} {
+		for rest, last := range map[string]string{"": "", " · more": Indent + "more\n", "; more": Indent + "more\n"} {
+			want := Indent + advice + "\n" + Indent + line + "\n" + last
+			if got := Paragraph(advice + " " + line + rest); got != want {
+				t.Errorf("got\n%swant\n%s", got, want)
+			}
+		}
+	}
+}
