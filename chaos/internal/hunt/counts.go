@@ -78,6 +78,9 @@ func (s *State) AddRun(o *Outcome) (word string) {
 		if slices.ContainsFunc(o.Checks, uncompared) {
 			s.Summary.UncomparedRuns++
 		}
+		if o.Obstacle == record.WrongDescription { // its finding doesn't say what to correct
+			s.AddUndecided(string(verdict.Environment), o)
+		}
 	case len(o.Symptoms) > 0: // a finding has the run
 		s.AddUndecided(word, o)
 	default:
@@ -108,8 +111,9 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
-	case o.Obstacle == record.WrongDescription: // it explains any failed check, and ends the hunt
+	case o.Obstacle == record.WrongDescription: // it ends the hunt
 		u.Check = string(o.Obstacle)
+		u.Reason = cmp.Or(o.whyBrokenOff(), o.Reason)
 		u.Unexcused = true
 	case o.TroubleOfNode() != "":
 		u.Check = summary.NodeTrouble

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -210,7 +209,7 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	s.Summary.Backend = o.Backend
 
 	switch {
-	case o.IsWrong() && o.brokeOff():
+	case o.IsWrong() && o.brokeOff() && o.Obstacle != record.WrongDescription:
 		return o, fmt.Errorf("the hunt could not start, because the nodes did not form a cluster; see %s", o.Dir)
 	case o.IsWrong(): // a finding, and the search may show others
 	case o.Err != nil:
@@ -221,10 +220,10 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 		return o, ErrNoFirstRun
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, logs.Exception.MayStall): // a bug, and no wrong setup
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && o.silentNode() != "": // the same
+	case o.Obstacle == record.WrongDescription:
+		return o, control.Refusal(o.Reason + "; see " + o.Dir)
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
-	case o.Obstacle == record.WrongDescription:
-		return o, fmt.Errorf("%w: %s; see %s", control.ErrOption, strings.TrimPrefix(o.Reason, control.ErrOption.Error()+": "), o.Dir)
 	case o.Verdict != verdict.Pass:
 		return o, fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
 	}

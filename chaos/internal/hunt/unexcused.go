@@ -43,8 +43,13 @@ func (s *State) unexcused(o *Outcome) (check, reason string) {
 }
 
 // brokeOff reports whether the run could not start or continue.
-func (o *Outcome) brokeOff() bool {
-	return slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Name == checklist.Run })
+func (o *Outcome) brokeOff() bool { return o.whyBrokenOff() != "" }
+
+func (o *Outcome) whyBrokenOff() string {
+	if i := slices.IndexFunc(o.Checks, func(c verdict.Check) bool { return c.Name == checklist.Run }); i >= 0 {
+		return o.Checks[i].Reason
+	}
+	return ""
 }
 
 // isLeftOpenBySystem is false if a fault of the lab excuses the check, or if a checker of the history has met its own limits.

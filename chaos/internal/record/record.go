@@ -139,6 +139,8 @@ type Failures struct {
 
 	// OfNodes means that Run is about nodes that did not form a cluster, although the lab and the client program worked.
 	OfNodes bool `json:"of_nodes,omitempty"`
+	// Blocked means that Run is about an attempt to leave a private copy, and that the run had worked until then.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // Healed describes the nodes after the last heal.

@@ -53,6 +53,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		}
 	}
 	if err := p.confinement.end(ctx); err != nil {
+		r.Failed.Blocked = failed == nil && errors.Is(err, control.ErrOption)
 		failed = err
 		r.Interrupted = false
 		if errors.Is(err, control.ErrOption) {

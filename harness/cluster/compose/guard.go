@@ -135,7 +135,7 @@ func (c *Cluster) Blocked(ctx context.Context) error {
 		refusal = errors.Join(refusal, c.guard.access.RefuseUnguarded(report.Failure))
 	}
 	if refusal != nil {
-		return fmt.Errorf("compose: %w: %w", control.ErrOption, refusal)
+		return control.Refusal(refusal.Error())
 	}
 	return nil
 }

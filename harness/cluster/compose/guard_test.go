@@ -102,7 +102,9 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 			if requests.Load() != before {
 				t.Error("api has written to the host")
 			}
-			if text := fmt.Sprint(err); !errors.Is(err, control.ErrOption) || !strings.Contains(text, "api to "+database) || !strings.HasSuffix(text, line) {
+			text := fmt.Sprint(err)
+			isComplete := strings.HasPrefix(text, "the lab blocked") && strings.Contains(text, "api to "+database) && strings.HasSuffix(text, line)
+			if !errors.Is(err, control.ErrOption) || !isComplete {
 				t.Errorf("got the error %v, want the address and %q", err, line)
 			}
 		})

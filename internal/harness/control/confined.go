@@ -7,8 +7,8 @@ import (
 
 // Confined is a Cluster that keeps its nodes from reaching anything outside it.
 type Confined interface {
-	// Blocked returns an error that wraps ErrOption if a node has tried, and another error if the Cluster can't tell. The run then says
-	// nothing about the system. Blocked ignores the end of its context. Call it before Close.
+	// Blocked returns a Refusal if a node has tried, and another error if the Cluster can't tell. The run then cannot pass.
+	// Blocked ignores the end of its context. Call it before Close.
 	Blocked(context.Context) error
 }
 

@@ -10,6 +10,12 @@ import (
 // ErrOption means that the user has set an option to a wrong value, such as the name of a node that does not exist.
 var ErrOption = errors.New("invalid option")
 
+// Refusal is an ErrOption whose text is complete. It is for a project that the lab won't run as it is, although no value in it is wrong.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+func (Refusal) Unwrap() error   { return ErrOption }
+
 // Question is the error of a system whose replies mean more than the user has declared. The history has no result for their operations, so
 // a violation still counts. A run that the question has kept from starting has a wrong option.
 type Question struct {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
@@ -62,6 +63,7 @@ func Judge(ctx context.Context, r record.Record) Result {
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: withoutInferred(r), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	j.ends = r.JudgedExits()
+	j.Interrupted = r.Interrupted || r.Failed.Blocked // for the checks, both are an early end
 	s := &j.result
 	s.BesideCluster = r.Beside
 	j.excuseFindings()
@@ -84,7 +86,7 @@ func Judge(ctx context.Context, r record.Record) Result {
 		}
 	}
 
-	if r.Failed.Run != "" {
+	if r.Failed.Run != "" && !r.Failed.Blocked {
 		j.settled()
 		j.add(checklist.Run, func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
 		s.Verdict = j.checkBroken(ctx)
@@ -104,6 +106,9 @@ func Judge(ctx context.Context, r record.Record) Result {
 		j.checkEarlyEnd()
 		markUncovered(s.Checks)
 		s.Verdict = j.worst()
+		if r.Failed.Blocked {
+			j.add(checklist.Run, func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
+		}
 		if j.hasHungStatus() {
 			s.Obstacle = record.LostNode
 		}
@@ -258,7 +263,24 @@ func (j *judge) checkBroken(ctx context.Context) Verdict {
 	return Environment
 }
 
-func (j *judge) isBroken(sighting) bool { return j.Failed.Run != "" }
+// isBroken reports whether what has ended the run may have caused a failure.
+func (j *judge) isBroken(s sighting) bool {
+	if j.Failed.Blocked {
+		return j.isPlainExit(s.check)
+	}
+	return j.Failed.Run != ""
+}
+
+// isPlainExit reports whether a check has failed for an exit without a report of a bug. That is the only failure that a blocked attempt can
+// cause, because it ends the run within a second.
+func (j *judge) isPlainExit(check string) bool {
+	if j.Application == nil {
+		return check == HealedCheck && len(j.result.Bugs) == 0
+	}
+
+	isDown := func(t application.Trouble) bool { return t.Check() == check && t.Symptom == application.Down }
+	return slices.ContainsFunc(j.Application.Troubles(), isDown)
+}
 
 func sayBroken(_ *judge, _ sighting, c Check) Check {
 	c.Excused = true
@@ -358,6 +380,9 @@ func (j *judge) worst() Verdict {
 	}
 	if j.Interrupted {
 		v = Worst(v, Unknown)
+	}
+	if j.Failed.Blocked && v != Fail {
+		v = Environment
 	}
 	return v
 }

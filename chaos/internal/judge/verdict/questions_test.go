@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,5 +52,22 @@ func TestTheExitOfAServiceIsShownAndPassesWithThePrintedLine(t *testing.T) {
 	})
 	if again := Judge(t.Context(), declared); again.Verdict != Pass {
 		t.Errorf("with %s, got %s: %s", got.Undeclared[0].Line(), again.Verdict, again.Reason)
+	}
+}
+
+func TestABlockedAttemptComesAfterAViolationButExplainsAnExit(t *testing.T) {
+	const attempt = "the lab blocked a connection"
+	block := func(r *record.Record) { r.Failed = record.Failures{Run: attempt, Blocked: true} }
+
+	for name, want := range map[string]Verdict{
+		"classic-local-read":    Fail,
+		"exit-declared-excused": Environment,
+		"exit-kill-fails":       Environment,
+	} {
+		got := Judge(t.Context(), savedRecord(t, name, block))
+		isShown := slices.ContainsFunc(got.Checks, func(c Check) bool { return c.Verdict == Environment && c.Reason == attempt })
+		if got.Verdict != want || got.ExitCode != ExitCode(want) || !isShown {
+			t.Errorf("%s: got %s with the exit code %d, and the attempt is shown: %t; %s", name, got.Verdict, got.ExitCode, isShown, got.Reason)
+		}
 	}
 }
