@@ -25,7 +25,8 @@ var (
 	errNoCopy = fmt.Errorf("sim: overwriting needs free space: %w", syscall.ENOSPC)
 )
 
-// disk is the file system of a node. faultfs.Mem simulates the loss of data that was not fsynced. The type disk adds all other
+// disk is the file system of a node. The faults set its fields, and it changes only itself and its files.
+// faultfs.Mem simulates the loss of data that was not fsynced. The type disk adds all other
 // disk faults.
 type disk struct {
 	*faultfs.Mem
@@ -184,7 +185,7 @@ func (f diskFile) write(b []byte, off int64) (int, error) {
 		}
 	}
 	n, err := f.File.WriteAt(b, off)
-	if err != nil && errors.Is(err, syscall.ENOSPC) {
+	if errors.Is(err, syscall.ENOSPC) {
 		f.d.refused = true
 	}
 	return n, err

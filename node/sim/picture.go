@@ -50,9 +50,9 @@ func (p *Picture) message(from, to int, sent, arrived time.Duration, m *raft.Mes
 	}
 }
 
-func (p *Picture) state(m *simNode, at time.Duration) {
+func (p *Picture) state(s drawnState) {
 	if p != nil {
-		p.states = append(p.states, drawnState{m.slot, at, m.id, m.up, m.paused, m.role, m.term})
+		p.states = append(p.states, s)
 	}
 }
 

@@ -8,13 +8,13 @@ import (
 
 func TestDiagramOfARunShowsPausesAndTheFailedNode(t *testing.T) {
 	p := &Picture{}
-	p.state(&simNode{id: 1, up: true}, 0)
-	p.state(&simNode{slot: 1, id: 2, up: true}, 0)
-	p.state(&simNode{slot: 1, id: 2, up: true, paused: true}, time.Second)
+	p.state(drawnState{at: 0, id: 1, up: true})
+	p.state(drawnState{at: 0, slot: 1, id: 2, up: true})
+	p.state(drawnState{at: time.Second, slot: 1, id: 2, up: true, paused: true})
 	p.fault(1, time.Second, Fault{Kind: Pause, For: time.Second})
-	p.state(&simNode{slot: 1, id: 2, up: true}, 2*time.Second)
-	p.state(&simNode{id: 1}, 2*time.Second)
-	p.state(&simNode{id: 7, up: true}, 3*time.Second)
+	p.state(drawnState{at: 2 * time.Second, slot: 1, id: 2, up: true})
+	p.state(drawnState{at: 2 * time.Second, id: 1})
+	p.state(drawnState{at: 3 * time.Second, id: 7, up: true})
 	page := p.HTML(Result{Virtual: 4 * time.Second, Failure: &Failure{Check: "stale", Message: "n2 may answer <call 3>", At: 4 * time.Second}})
 	for _, want := range []string{"n2 is paused, 1s to 2s", "n1, then n7", "pause leader", `href="#failure"`, `id="failure"`, "FAIL stale: n2 may answer &lt;call 3&gt;", `<circle cx="345.0"`} {
 		if !strings.Contains(page, want) {

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -135,7 +134,7 @@ func TestRoutinePlansOftenTransferLeadershipWhileKeysExpire(t *testing.T) {
 	reached := 0
 	for seed := range uint64(seeds) {
 		p := Draw(seed)
-		draw{rand.New(rand.NewPCG(seed, 0))}.routine(&p)
+		newDice(seed, planStream).routine(&p)
 		r, err := Run(seed, Options{Plan: &p})
 		if err != nil || r.Failure != nil {
 			t.Fatalf("the run of seed %d fails: %v %v", seed, err, r.Failure)
@@ -322,12 +321,11 @@ func TestClusterStaysSafeWhenANodeRestartsOnAnOlderDiskCopy(t *testing.T) {
 // TestClusterStaysSafeWhenANodeRestartsOnAnOlderDiskCopy would prove nothing.
 func TestUndetectedOlderDiskCopyLosesACommittedEntry(t *testing.T) {
 	for seed := range uint64(100) {
-		p := planWithOldCopy(t, seed)
-		r, err := Run(seed, Options{Plan: &p, trustCopies: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r.Failure != nil && r.Failure.Check == "figure-3" && strings.Contains(r.Failure.Message, "leader completeness") {
+		w := newWorld(planWithOldCopy(t, seed), Options{})
+		w.nemesis.disks.trustCopies = true
+		w.begin()
+		w.runToEnd()
+		if w.failure != nil && w.failure.Check == "figure-3" && strings.Contains(w.failure.Message, "leader completeness") {
 			return
 		}
 	}
@@ -344,15 +342,15 @@ func TestNoNodeStopsWhenTheLeaderIsUpgradedLast(t *testing.T) {
 	w := newWorld(p, Options{})
 	w.begin()
 	const refused = "command-refused-member-too-old"
-	duringRun(func(w *world, leader *simNode) {
-		upgrade := func(m *simNode) {
-			w.injectAt(Fault{Kind: Release, For: 50 * time.Millisecond, N: uint64(format.Latest)}, m)
+	duringRun(func(w *world, leader *node) {
+		upgrade := func(m *node) {
+			w.nemesis.injectAt(Fault{Kind: Release, For: 50 * time.Millisecond, N: uint64(format.Latest)}, m)
 		}
 		first := w.other(leader)
 		upgrade(first)
-		w.later(500*time.Millisecond, func() { upgrade(w.other(first)) })
-		w.later(time.Second, func() { delete(w.marks, refused) })
-		w.later(1500*time.Millisecond, func() {
+		w.clock.later(500*time.Millisecond, func() { upgrade(w.other(first)) })
+		w.clock.later(time.Second, func() { delete(w.marks, refused) })
+		w.clock.later(1500*time.Millisecond, func() {
 			if !w.marks[refused] || leader.life > 1 || leader.role != raft.Leader || len(w.ledger.since) > 0 {
 				t.Errorf("before its upgrade, the leader has the role %v, and %d commands of format level %d were committed; want a leader that refuses these commands", leader.role, len(w.ledger.since), format.Since)
 			}
@@ -366,12 +364,12 @@ func TestNoNodeStopsWhenTheLeaderIsUpgradedLast(t *testing.T) {
 
 func TestALinkFromTheLeaderToItselfIsNotClogged(t *testing.T) {
 	w := smallWorld(t)
-	duringRun(func(w *world, leader *simNode) {
+	duringRun(func(w *world, leader *node) {
 		f := Fault{Kind: Clog, For: time.Second, N: slotsMax}
-		if w.injectAt(f, leader) || !w.injectAt(f, w.other(leader)) {
+		if w.nemesis.injectAt(f, leader) || !w.nemesis.injectAt(f, w.other(leader)) {
 			t.Error("the simulator must count the fault clog for a follower, and not for the leader itself")
 		}
-		w.over = true
+		w.clock.over = true
 	})(w)
 	w.runToEnd()
 }
@@ -384,15 +382,15 @@ func TestOldDiskCopyIsUsedOnlyIfTheClusterHasKeptThreeVoters(t *testing.T) {
 	}{{"two voters before the copy", 1, true}, {"two voters in the copy", 0, false}} {
 		t.Run(test.name, func(t *testing.T) {
 			w := smallWorld(t)
-			duringRun(func(w *world, leader *simNode) {
+			duringRun(func(w *world, leader *node) {
 				m := w.other(leader)
-				from := w.copyDisk(m)
-				two := raft.Configuration{Members: leader.members.Members[:2]}
-				w.operator.logged = append(w.operator.logged, configured{index: from.since - test.before, of: two})
-				if used := w.restore(m, from); used != test.used {
+				from := copyDisk(m)
+				two := raft.Configuration{Members: leader.config.Members[:2]}
+				w.membership.logged = append(w.membership.logged, configured{index: from.since - test.before, Configuration: two})
+				if used := w.nemesis.disks.restore(m, from); used != test.used {
 					t.Errorf("restore returned %v, want %v", used, test.used)
 				}
-				w.over = true
+				w.clock.over = true
 			})(w)
 			w.runToEnd()
 		})
@@ -401,16 +399,16 @@ func TestOldDiskCopyIsUsedOnlyIfTheClusterHasKeptThreeVoters(t *testing.T) {
 
 func TestDiskCopyMayLackAConfigurationThatWasNotSynced(t *testing.T) {
 	w := smallWorld(t)
-	duringRun(func(w *world, leader *simNode) {
+	duringRun(func(w *world, leader *node) {
 		m := w.other(leader)
-		before := m.since
+		before := m.config.index
 		m.stuckTill = w.plan.Until
-		w.ask(leader, raft.Change{Type: raft.Remove, Member: raft.Member{ID: w.other(m).id}}, func(error) {})
-		w.laterWhen(0, func() bool { return m.since > before }, func() {
-			if from := w.copyDisk(m); from.since != before {
+		w.operator.ask(leader, raft.Change{Type: raft.Remove, Member: raft.Member{ID: w.other(m).id}}, func(error) {})
+		w.laterWhen(0, func() bool { return m.config.index > before }, func() {
+			if from := copyDisk(m); from.since != before {
 				t.Errorf("the copy has at least the configuration of entry %d, want %d", from.since, before)
 			}
-			w.over = true
+			w.clock.over = true
 		})
 	})(w)
 	w.runToEnd()

@@ -10,7 +10,7 @@ import (
 	"raftlab/raft"
 )
 
-// This file tells a failed run in the words of Raft.
+// This file tells a failed run in the words of Raft. It changes only the milestones of the Picture.
 
 // milestone is one sentence of a story.
 type milestone struct {
@@ -44,48 +44,46 @@ func (p *Picture) Story(r Result) (lines []string) {
 }
 
 // narrate adds a milestone, unless the run has already failed.
-func (w *world) narrate(format string, args ...any) {
-	p := w.options.Picture
-	if p != nil && w.failure == nil {
-		p.milestones = append(p.milestones, milestone{at: w.now, text: fmt.Sprintf(format, args...)})
+func (r *recorder) narrate(format string, args ...any) {
+	p := r.picture
+	if p != nil && r.failure == nil {
+		p.milestones = append(p.milestones, milestone{at: r.clock.now, text: fmt.Sprintf(format, args...)})
 	}
 }
 
 // narrateRole tells what a node does or is, with its term and the end of its log.
-func (w *world) narrateRole(m *simNode, does string) {
-	r := m.raft()
-	term, _ := r.TermAt(r.LastIndex())
-	w.narrate("%v %s in term %d; its log ends at entry %d of term %d", m.id, does, r.Term(), r.LastIndex(), term)
+func (r *recorder) narrateRole(core *raft.Raft, does string) {
+	term, _ := core.TermAt(core.LastIndex())
+	r.narrate("%v %s in term %d; its log ends at entry %d of term %d", core.ID(), does, core.Term(), core.LastIndex(), term)
 }
 
 // narrateCommit keeps only the last commit of each leader.
-func (w *world) narrateCommit(m *simNode) {
-	p := w.options.Picture
-	r := m.raft()
-	if p == nil || r.Role() != raft.Leader {
+func (r *recorder) narrateCommit(leader *raft.Raft) {
+	p := r.picture
+	if p == nil {
 		return
 	}
 
-	term, _ := r.TermAt(r.Committed())
-	text := fmt.Sprintf("%v (leader, term %d) has committed up to entry %d of term %d", m.id, r.Term(), r.Committed(), term)
-	p.milestones = slices.DeleteFunc(p.milestones, func(earlier milestone) bool { return earlier.commitIn == r.Term() })
-	p.milestones = append(p.milestones, milestone{at: w.now, text: text, commitIn: r.Term()})
+	term, _ := leader.TermAt(leader.Committed())
+	text := fmt.Sprintf("%v (leader, term %d) has committed up to entry %d of term %d", leader.ID(), leader.Term(), leader.Committed(), term)
+	p.milestones = slices.DeleteFunc(p.milestones, func(earlier milestone) bool { return earlier.commitIn == leader.Term() })
+	p.milestones = append(p.milestones, milestone{at: r.clock.now, text: text, commitIn: leader.Term()})
 }
 
 // narrateFailure adds the state and the last message of the node that breaks a rule. The checks at the end of a run blame no single node.
-func (w *world) narrateFailure(check string) {
-	p := w.options.Picture
-	if p == nil || w.acting == nil || w.over {
+func (r *recorder) narrateFailure(check string) {
+	p, suspect := r.picture, r.clock.acting
+	if p == nil || suspect == nil || r.clock.over {
 		return
 	}
 
-	isIntact := w.acting.driver != nil && check != "panic" && check != "invariant"
+	isIntact := suspect.driver != nil && check != "panic" && check != "invariant"
 	if isIntact {
-		w.narrateRole(w.acting, "is "+w.acting.raft().Role().String())
+		r.narrateRole(suspect.raft, "is "+suspect.raft.Role().String())
 	}
 
 	for _, m := range slices.Backward(p.messages) {
-		if m.to == w.acting.slot && m.lost == "" {
+		if m.to == suspect.slot && m.lost == "" {
 			p.lastMessages = []milestone{{at: m.arrived, text: arrivalOf(m.message)}}
 			return
 		}
@@ -145,24 +143,28 @@ var faultSentences = map[FaultKind]string{
 	Rot:        "the next snapshot that {node} sends will be unreadable",
 }
 
-func (w *world) narrateFault(f Fault, m *simNode) {
+// fault counts, draws and narrates a fault at m, which is one of the nodes.
+func (r *recorder) fault(f Fault, m *node, nodes []*node) {
+	r.faults.count(f.Kind)
+	r.picture.fault(m.slot, r.clock.now, f)
+
 	sentence, isTold := faultSentences[f.Kind]
-	if w.options.Picture == nil || !isTold {
+	if r.picture == nil || !isTold {
 		return
 	}
 
 	var group []string
-	for _, member := range w.members {
-		if f.N>>member.slot&1 == 1 {
+	for _, member := range nodes {
+		if f.inGroup(member.slot) {
 			group = append(group, member.id.String())
 		}
 	}
-	separatesNothing := len(group) == 0 || len(group) == len(w.members)
+	separatesNothing := len(group) == 0 || len(group) == len(nodes)
 	if separatesNothing && slices.Contains([]FaultKind{Split, OneWay, Bridge}, f.Kind) {
 		return
 	}
 
 	parts := strings.NewReplacer("{node}", m.id.String(), "{group}", strings.Join(group, ", "),
 		"{time}", f.For.Round(time.Millisecond).String(), "{n}", fmt.Sprint(f.N))
-	w.narrate("%s", parts.Replace(sentence))
+	r.narrate("%s", parts.Replace(sentence))
 }

@@ -37,12 +37,12 @@ func txnWorld(t *testing.T, seed uint64) *world {
 // the nodes often fail before a client can notice a bug, so the run continues after them.
 func anomaly(w *world) (check, named string) {
 	w.begin()
-	for !w.over && w.now < w.plan.Until {
+	for !w.clock.over && w.clock.now < w.plan.Until {
 		if w.loop(); w.failure != nil {
 			check, w.failure = cmp.Or(check, w.failure.Check), nil
 		}
 	}
-	if w.judgeTransactions(); w.failure != nil {
+	if w.history.checkTransactions(); w.failure != nil {
 		check, named = cmp.Or(check, w.failure.Check), w.failure.Message
 	}
 	return check, named
@@ -63,8 +63,10 @@ func TestPlantedBugsInTransactionsAreFoundAndNamed(t *testing.T) {
 		bug, check, anomaly string
 		plant               func(*world)
 	}{
-		{"a read from local memory", "stale", "read your writes (G-single-process)", func(w *world) { w.options.handler = readLocally }},
-		{"conditions checked before the log", "transactions", "lost update (G-single)", func(w *world) { w.options.handler = checkConditionsEarly }},
+		{"a read from local memory", "stale", "read your writes (G-single-process)", func(w *world) { w.server.handler = readLocally }},
+		{"conditions checked before the log", "transactions", "lost update (G-single)", func(w *world) {
+			w.server.handler = func(m *node, x *call, back func(answer)) bool { return checkConditionsEarly(w.server, m, x, back) }
+		}},
 		{"half a transaction after a restart", "ledger", "read skew (G-single)", restoreHalves},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
@@ -83,7 +85,7 @@ func TestPlantedBugsInTransactionsAreFoundAndNamed(t *testing.T) {
 }
 
 // readLocally is the mutant txn-local-read.
-func readLocally(_ *world, m *simNode, x *call, back func(answer)) bool {
+func readLocally(m *node, x *call, back func(answer)) bool {
 	if x.kind != linearizability.Get {
 		return false
 	}
@@ -93,11 +95,11 @@ func readLocally(_ *world, m *simNode, x *call, back func(answer)) bool {
 }
 
 // checkConditionsEarly is the mutant txn-conditions-checked-early.
-func checkConditionsEarly(w *world, m *simNode, x *call, back func(answer)) bool {
-	if r, _ := m.store.Read(&kv.Txn{If: x.txn.If}); !r.Done || x.kind == linearizability.Get || m.raft().Role() != raft.Leader {
+func checkConditionsEarly(s *server, m *node, x *call, back func(answer)) bool {
+	if r, _ := m.store.Read(&kv.Txn{If: x.txn.If}); !r.Done || x.kind == linearizability.Get || m.raft.Role() != raft.Leader {
 		return false
 	}
-	w.propose(m, encodedTxn(&kv.Txn{Then: x.txn.Then}), func(a driver.Applied, err error) {
+	s.propose(m, encoded(&kv.Txn{Then: x.txn.Then}), func(a driver.Applied, err error) {
 		result, _ := a.Result.(kv.Result)
 		back(answer{Result: result, err: err})
 	})
@@ -108,12 +110,12 @@ func checkConditionsEarly(w *world, m *simNode, x *call, back func(answer)) bool
 func restoreHalves(w *world) {
 	var seen [slotsMax]uint32
 	w.repeat(time.Millisecond, func() {
-		for _, m := range w.members {
+		for _, m := range w.cluster.nodes {
 			if !m.up || m.life == seen[m.slot] {
 				continue
 			}
 			seen[m.slot] = m.life
-			items, half := m.list(), kv.New()
+			items, half := listAll(m.store), kv.New()
 			slices.SortStableFunc(items, func(a, b kv.Entry) int { return cmp.Compare(a.Item.ModIndex, b.Item.ModIndex) })
 			for _, e := range items {
 				if at := e.Item.ModIndex; at > half.Applied() {
