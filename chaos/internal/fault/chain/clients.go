@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/internal/backend/errands"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -16,55 +17,26 @@ const (
 	// spacing separates the starts of two operations.
 	spacing = 50*time.Microsecond + 7
 
-	readsEarly   = 2 // before the leader's first message
-	readsBack    = 6 // of acknowledged writes, before any new write can hide their loss
-	readsDoubted = 2 // of writes without an acknowledgement
-	spareClients = 5 // take no part in a pile, so that the next leaders have clients
+	readsBack    = 6 // how many acknowledged writes are read back, before a new write can hide their loss
+	readsDoubted = 2 // how many unacknowledged writes are read back
+	spareClients = 5 // stay free when the others write at once, so that later items have clients
 )
 
-// clients remembers the writes of the chain.
+// clients tells the clients of the run which operations to send to which node, and remembers their writes, so that it can read them back.
+// The operations go into the history as usual.
 type clients struct {
-	desk      *errands.Desk[linearizability.Operation]
-	count     int
-	dismissed bool // they choose their own operations, and take no errand
+	load  *loadgen.Load
+	mixed bool // see Config.MixedClients
 
-	pending               batch
-	acknowledged, doubted []*linearizability.Operation // the oldest first
+	desk      *errands.Desk[linearizability.Operation] // where free clients wait for an errand
+	count     int                                      // of the clients that take errands
+	dismissed bool                                     // they choose their own operations again, and take no errands
+
+	pending               batch                        // the writes that collect has not filed yet
+	acknowledged, doubted []*linearizability.Operation // the writes that it has, the oldest first
 }
 
-// directClients returns when the clients have ended their own operations.
-func (c *Chain) directClients(ctx context.Context) {
-	c.clients.desk = &errands.Desk[linearizability.Operation]{Mixed: c.MixedClients}
-	c.clients.dismissed = false
-	c.clients.count = c.clients.desk.Takers(c.Load.Direct(c.clients.desk))
-	await(ctx, answerMax, func() bool { return c.clients.desk.Waiting() == c.clients.count })
-}
-
-func (c *clients) dismiss() {
-	c.dismissed = true
-	if c.desk != nil {
-		c.desk.Close()
-	}
-}
-
-// collect files the writes that have ended, and returns the number of all acknowledged ones.
-func (c *clients) collect() int {
-	var pending batch
-	for _, e := range c.pending {
-		switch {
-		case !e.Ended():
-			pending = append(pending, e)
-		case succeeded(e) && e.Result.Load().Kind == linearizability.CAS && !e.Result.Load().Swapped:
-		case succeeded(e):
-			c.acknowledged = append(c.acknowledged, e.Result.Load())
-		default:
-			c.doubted = append(c.doubted, e.Result.Load())
-		}
-	}
-	c.pending = pending
-	return len(c.acknowledged)
-}
-
+// errand asks a client for one operation at one node.
 type errand = errands.Errand[linearizability.Operation]
 
 // succeeded reports whether the store has executed the operation.
@@ -84,104 +56,134 @@ func (b batch) sent() bool {
 	return slices.ContainsFunc(b, func(e *errand) bool { return !e.Ended() || e.Result.Load().Kind != "" })
 }
 
-// send waits for a free client, and returns the batch with the errand.
-func (c *Chain) send(ctx context.Context, b batch, e *errand) batch {
-	if c.clients.dismissed || !await(ctx, answerMax, func() bool { return c.clients.desk.Send(e) }) {
-		return b
-	}
-	if e.Write {
-		c.clients.pending = append(c.clients.pending, e)
-	}
-	sleep.For(ctx, spacing)
-	return append(b, e)
-}
-
-// awaitAnswers reports whether one of the operations has succeeded.
-func (c *Chain) awaitAnswers(ctx context.Context, b batch) bool {
+// await waits for all answers, and reports whether one of the operations has succeeded.
+func (b batch) await(ctx context.Context) bool {
 	await(ctx, answerMax, b.ended)
 	return b.anySucceeded()
 }
 
-// write does not wait for the answers.
-func (c *Chain) write(ctx context.Context, node string, count int) (writes batch) {
-	for range count {
-		writes = c.send(ctx, writes, &errand{Node: node, Write: true})
+// direct takes control of the clients. It returns when they have finished their own operations.
+func (c *clients) direct(ctx context.Context) {
+	c.desk = &errands.Desk[linearizability.Operation]{Mixed: c.mixed}
+	c.dismissed = false
+	c.count = c.desk.Takers(c.load.Direct(c.desk))
+	await(ctx, answerMax, func() bool { return c.free() == c.count })
+}
+
+// dismiss lets the clients choose their own operations again.
+func (c *clients) dismiss() {
+	c.dismissed = true
+	if c.desk != nil {
+		c.desk.Close()
 	}
-	return writes
 }
 
-func (c *Chain) writeAll(ctx context.Context, node string, count int) bool {
-	return c.awaitAnswers(ctx, c.write(ctx, node, count))
+// free returns the number of clients that are waiting for an errand.
+func (c *clients) free() int { return c.desk.Waiting() }
+
+// collect files the writes that have ended, and returns the number of all acknowledged ones.
+func (c *clients) collect() int {
+	var pending batch
+	for _, e := range c.pending {
+		if !e.Ended() {
+			pending = append(pending, e)
+			continue
+		}
+
+		switch write := e.Result.Load(); {
+		case !succeeded(e):
+			c.doubted = append(c.doubted, write)
+		case write.Kind != linearizability.CAS || write.Swapped:
+			c.acknowledged = append(c.acknowledged, write)
+		}
+	}
+	c.pending = pending
+	return len(c.acknowledged)
 }
 
-// changeAll is like writeAll, but clients also delete, and compare and swap. A put hides what its key had before, so it cannot show a
+// send gives an errand to the next free client, and doesn't wait for the answer. The batch is empty if no client took the errand.
+func (c *clients) send(ctx context.Context, e *errand) batch {
+	if c.dismissed || !await(ctx, answerMax, func() bool { return c.desk.Send(e) }) {
+		return nil
+	}
+	if e.Write {
+		c.pending = append(c.pending, e)
+	}
+	sleep.For(ctx, spacing)
+	return batch{e}
+}
+
+// sendMany sends several errands that are alike.
+func (c *clients) sendMany(ctx context.Context, count int, like *errand) (sent batch) {
+	for range count {
+		sent = append(sent, c.send(ctx, &errand{Node: like.Node, Write: like.Write, MayChangeNothing: like.MayChangeNothing, Patient: like.Patient})...)
+	}
+	return sent
+}
+
+// write sends writes to a node, and doesn't wait for the answers.
+func (c *clients) write(ctx context.Context, node string, count int) batch {
+	return c.sendMany(ctx, count, &errand{Node: node, Write: true})
+}
+
+// change is like write, but clients also delete, and compare and swap. A put hides the previous value of its key, so it cannot show a
 // deleted key that returns, or an entry that is applied twice.
-func (c *Chain) changeAll(ctx context.Context, node string, count int) bool {
-	var writes batch
-	for range count - 1 {
-		writes = c.send(ctx, writes, &errand{Node: node, Write: true, MayChangeNothing: true})
-	}
-	return c.awaitAnswers(ctx, append(writes, c.write(ctx, node, 1)...))
+func (c *clients) change(ctx context.Context, node string, count int) batch {
+	changes := c.sendMany(ctx, count-1, &errand{Node: node, Write: true, MayChangeNothing: true})
+	return append(changes, c.write(ctx, node, 1)...)
 }
 
-// useAll executes any functions of the workload.
-func (c *Chain) useAll(ctx context.Context, node string, count int) {
-	var operations batch
-	for range count {
-		operations = c.send(ctx, operations, &errand{Node: node})
-	}
-	c.awaitAnswers(ctx, operations)
+// readLatest reads the keys of the latest acknowledged writes, and doesn't wait for the answers.
+func (c *clients) readLatest(ctx context.Context, node string, keys int) batch {
+	c.collect()
+	return c.read(ctx, node, c.acknowledged, keys)
 }
 
-// readLatest reads the keys of the latest acknowledged writes, and does not wait for the answers.
-func (c *Chain) readLatest(ctx context.Context, node string, keys int) batch {
-	c.clients.collect()
-	return c.read(ctx, node, c.clients.acknowledged, keys)
-}
-
-func (c *Chain) read(ctx context.Context, node string, writes []*linearizability.Operation, keys int) (reads batch) {
+// read reads up to so many different keys, those of the last writes first.
+func (c *clients) read(ctx context.Context, node string, writes []*linearizability.Operation, keys int) (reads batch) {
 	seen := map[string]bool{}
 	for _, write := range slices.Backward(writes) {
-		if len(seen) == keys {
-			break
-		}
-		if !seen[write.Key] {
+		if len(seen) < keys && !seen[write.Key] {
 			seen[write.Key] = true
-			reads = c.send(ctx, reads, &errand{Node: node, ReadOf: write})
+			reads = append(reads, c.send(ctx, &errand{Node: node, ReadOf: write})...)
 		}
 	}
 	return reads
 }
 
-// serves reads the latest writes at a node, and then reports whether it acknowledges a new one.
-func (c *Chain) serves(ctx context.Context, node string) bool {
-	reads := c.readLatest(ctx, node, readsBack)
-	known := len(c.clients.acknowledged)
-	reads = append(reads, c.read(ctx, node, c.clients.doubted, readsDoubted)...)
-	c.awaitAnswers(ctx, reads)
+// probe sends a write and a read to each node. The liveness check requires only what clients have tried, and a status can be wrong.
+func (c *clients) probe(ctx context.Context, nodes ...string) (probes batch) {
+	for _, node := range nodes {
+		probes = slices.Concat(probes, c.write(ctx, node, 1), c.readLatest(ctx, node, 1))
+	}
+	return probes
+}
 
-	// Refused reads do not prevent the write: some leaders read only after a commit of their own, and append no entry by themselves.
-	wrote := c.writeAll(ctx, node, 1)
+// serves reads the latest writes at a node, and then reports whether it acknowledges a new one.
+func (c *clients) serves(ctx context.Context, node string) bool {
+	reads := c.readLatest(ctx, node, readsBack)
+	known := len(c.acknowledged)
+	append(reads, c.read(ctx, node, c.doubted, readsDoubted)...).await(ctx)
+
+	// Refused reads don't prevent the write: some leaders read only after a commit of their own, and append no entry by themselves.
+	wrote := c.write(ctx, node, 1).await(ctx)
 
 	// A former leader may have answered its waiting clients in the meantime.
-	if fresh := c.clients.collect() - known; fresh > 1 {
-		c.awaitAnswers(ctx, c.readLatest(ctx, node, fresh))
+	if fresh := c.collect() - known; fresh > 1 {
+		c.readLatest(ctx, node, fresh).await(ctx)
 	}
 	return wrote
 }
 
-// pile gives a leader without a majority as many entries as the clients allow.
-func (c *Chain) pile(ctx context.Context, leader string) {
-	var writes batch
-	for range max(1, c.clients.desk.Waiting()-spareClients) {
-		writes = c.send(ctx, writes, &errand{Node: leader, Write: true, Patient: true})
-	}
+// pile fills the log of a leader that cannot commit with as many entries as the clients allow, and records in j how many it took.
+func (c *clients) pile(ctx context.Context, j *journal, leader string) {
+	writes := c.sendMany(ctx, max(1, c.free()-spareClients), &errand{Node: leader, Write: true, Patient: true})
 	sleep.For(ctx, 2*reaction)
 
 	taken := slices.DeleteFunc(writes, func(e *errand) bool { return e.Ended() && !succeeded(e) })
 	if len(taken) == 0 {
-		c.miss("%s rejected all writes after it was isolated", leader)
+		j.miss("%s rejected all writes after it was isolated", leader)
 		return
 	}
-	c.note(Event{What: Pile, Node: leader, Count: len(taken)})
+	j.note(Event{What: Pile, Node: leader, Count: len(taken)})
 }

@@ -23,7 +23,8 @@ func TestALeaderCountsOnlyIfItsWholeGroupKnowsNoLaterTerm(t *testing.T) {
 }
 
 func TestANodeThatHasOnlyLearntATermIsNoCandidateOfIt(t *testing.T) {
-	e := election{before: 1, told: map[string]uint64{"n2": 2}, reported: map[string]uint64{}, begun: map[string]uint64{}}
+	e := newCampaigns(1)
+	e.told["n2"] = 2
 	e.see(statuses{"n1": {Role: "follower", Term: 2}, "n2": {Role: "follower", Term: 2}})
 	e.see(statuses{"n1": {Role: "follower", Term: 2}, "n2": {Role: "candidate", Term: 2}}) // its pre-vote for term 3
 
@@ -35,25 +36,25 @@ func TestANodeThatHasOnlyLearntATermIsNoCandidateOfIt(t *testing.T) {
 func TestTheLabDelaysAVoteAndNotTheGossipBeforeIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := gossiping(t)
-		c := &Chain{gate: w.gate}
-		c.record.Rounds = []Round{{Reigns: []Reign{{Majority: []string{"n1", "n2"}}}}}
-		e := &election{seen: statuses{"n1": {Term: 2}, "n2": {Role: "candidate", Term: 2}}}
+		late := &lateMessages{journal: inRound(), gate: w.gate}
+		e := &election{Reign: &Reign{Majority: group{"n1", "n2"}}, campaigns: newCampaigns(1), gate: w.gate, late: late}
+		e.campaigns.see(statuses{"n1": {Term: 2}, "n2": {Role: "candidate", Term: 2}})
 
-		c.holdVotes(t.Context(), e, "n2", w.gate.waiting(anyLink))
-		if len(c.late) > 0 {
-			t.Fatalf("%q has been taken for a vote", c.late[0].data)
+		e.holdVotes(t.Context(), "n2", w.gate.waiting(anyLink))
+		if len(late.waiting) > 0 {
+			t.Fatalf("%q has been taken for a vote", late.waiting[0].data)
 		}
 
 		w.send(0, "vote")
-		c.holdVotes(t.Context(), e, "n2", w.gate.waiting(anyLink))
-		if len(c.late) != 1 || string(c.late[0].data) != "vote" {
-			t.Errorf("%d messages are late, want only the vote", len(c.late))
+		e.holdVotes(t.Context(), "n2", w.gate.waiting(anyLink))
+		if len(late.waiting) != 1 || string(late.waiting[0].data) != "vote" {
+			t.Errorf("%d messages are late, want only the vote", len(late.waiting))
 		}
 	})
 }
 
 func TestAnInferredTermAloneProvesNoCampaign(t *testing.T) {
-	e := election{before: 1, reported: map[string]uint64{}, begun: map[string]uint64{}}
+	e := newCampaigns(1)
 	e.see(statuses{"n1": {Role: "follower", Term: 2, Inferred: true}, "n2": {Role: "follower", Term: 2, Inferred: true}})
 	e.see(statuses{"n1": {Role: "follower", Term: 2, Inferred: true}, "n2": {Role: "candidate", Term: 2, Inferred: true}})
 

@@ -5,190 +5,131 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
-	"raftlab/internal/sleep"
 )
 
-// This file orders faults, and knows which are in force.
+// faults is the list of the faults in force. It has package fault inject and heal them, and says what they have done to which nodes.
+type faults struct {
+	inForce  []*Injection // the oldest first
+	cutSince time.Time    // since when some fault has been cutting links
+	resent   time.Time    // by when TCP has retransmitted what the healed faults dropped
 
-// smallBuffer is the default of tcp_wmem (tcp(7)). With it, a small snapshot blocks its sender as a large one would.
-const smallBuffer = 16 << 10
-
-// inject executes a word that begins or ends a fault.
-func (c *Chain) inject(ctx context.Context, word Word, nodes []string) {
-	c.disturb(ctx, Order{Step: Step{Does: word}, Nodes: nodes})
+	inject  func(context.Context, Order) ([]*Injection, error) // see Config.Inject
+	cluster harness.Cluster
+	journal *journal
+	view    *view
 }
 
-func (c *Chain) disturb(ctx context.Context, o Order) {
-	switch o.Does {
-	case Cut, Deaf, Mute:
-		c.cut(ctx, o.Does, o.Nodes)
-		for _, node := range o.Nodes {
-			c.note(Event{What: o.Does, Node: node, Count: o.Nth, When: o.When})
-		}
-	case Throttle:
-		c.simulated.LimitBuffers(smallBuffer)
-	case Lose:
-		c.lose(ctx, o.Nodes)
-	case Heal:
-		c.noteEach(Heal, sets.Intersect(o.Nodes, c.faulty()))
-		c.heal(ctx, o.Nodes)
-	case Restart:
-		c.hit(ctx, o)
-		c.start(ctx, o.Nodes)
-	default:
-		c.hit(ctx, o)
-	}
-}
-
-// hit orders a fault at those of its nodes that run, and notes it.
-func (c *Chain) hit(ctx context.Context, o Order) {
-	if !c.requireRunning(ctx, o.Nodes) {
-		return
-	}
-	if (Item{Kill, Restart, Power}).Has(o.Does) {
-		c.resume(ctx, o.Nodes)
-	}
-	if o.Does == Fast { // it holds for later processes too
-		o.Nodes = without(o.Nodes, c.fast()...)
-	} else {
-		o.Nodes = c.running(ctx, o.Nodes)
-	}
-
-	if o.NamesType() {
-		c.hitWithType(ctx, o)
-		return
-	}
-	for _, f := range c.order(ctx, o) {
-		c.note(Event{What: o.Does, Node: f.Nodes[0], Count: o.Nth, When: o.When})
-	}
-}
-
-// hitWithType is for a fault of which the chain knows only what its Injection says.
-func (c *Chain) hitWithType(ctx context.Context, o Order) {
-	if len(o.Nodes) == 0 {
-		c.miss("no node was running for %s:%s", o.Does, o.Node)
-		return
-	}
-
-	o.Seed = c.Random.Uint64()
-	for _, f := range c.order(ctx, o) {
-		c.note(Event{What: Injected, Node: f.Nodes[0], Fault: f.Name, Count: o.Nth, When: o.When})
-	}
-	c.end(ctx, c.inState(Over))
-	c.followCluster(ctx)
-
-	// The clients are idle between two steps, and most faults act only on a message or a disk call.
-	c.write(ctx, c.leader, min(writesAtOnce, c.clients.desk.Waiting()-spareClients))
-	sleep.For(ctx, c.arrival())
-}
-
-// followCluster follows a fault that may have replaced a node. The new node gets the letter of the old one.
-func (c *Chain) followCluster(ctx context.Context) {
-	now := control.Names(c.Cluster)
-	newcomers := without(now, c.Nodes...)
-	if len(newcomers) == 0 {
-		return
-	}
-
-	for letter, node := range c.named {
-		if !slices.Contains(now, node) {
-			c.named[letter] = newcomers[0]
-		}
-	}
-	for _, node := range newcomers {
-		if c.gate != nil {
-			c.gate.admit(node)
-		}
-	}
-	c.Nodes = now
-	c.applyCuts(ctx)
-	c.currentLeader(ctx)
-}
-
-func (c *Chain) noteEach(word Word, nodes []string) {
-	for _, node := range nodes {
-		c.note(Event{What: word, Node: node})
-	}
-}
-
-func (c *Chain) complete(o Order) Order {
-	o.Round = len(c.record.Rounds)
-	o.Members = c.Nodes
-	o.Leader = c.leader
-	return o
-}
-
-// order returns when the fault is in force.
-func (c *Chain) order(ctx context.Context, o Order) []*Injection {
+// order injects a fault, and returns when it is in force.
+func (f *faults) order(ctx context.Context, o Order) []*Injection {
 	if len(o.Nodes) == 0 {
 		return nil
 	}
 
-	c.noteOpenLinks()
-	injections, err := c.Inject(ctx, c.complete(o))
-	c.inForce = append(c.inForce, injections...)
-	c.fail(err)
-	return injections
+	begun, err := f.inject(ctx, f.prepare(o))
+	f.add(begun, err)
+	return begun
 }
 
-// end heals the latest fault first, because the heal of an earlier one may start a node.
-func (c *Chain) end(ctx context.Context, faults []*Injection) {
-	for _, f := range slices.Backward(faults) {
-		err := f.Heal(ctx)
-		c.fail(err)
-		if err == nil { // otherwise, Heal tries again
-			c.retire(f)
-		}
+// prepare precedes each injection, and completes its order.
+func (f *faults) prepare(o Order) Order {
+	if !slices.ContainsFunc(f.inForce, cutsLinks) { // any type of fault may be the first to cut one
+		f.cutSince = time.Now()
+	}
+
+	o.Round = len(f.journal.Rounds)
+	o.Members = f.view.nodes
+	o.Leader = f.view.leader
+	return o
+}
+
+// add follows each injection. Even a failed one may have begun faults, which need their heal.
+func (f *faults) add(begun []*Injection, err error) {
+	f.inForce = append(f.inForce, begun...)
+	f.journal.fail(err)
+}
+
+// end heals faults, the latest first, because the heal of an earlier one may start a node.
+func (f *faults) end(ctx context.Context, some []*Injection) {
+	for _, fault := range slices.Backward(some) {
+		f.retire(fault.Heal(ctx), fault)
 	}
 }
 
-// noteOpenLinks precedes each injection, because any type of fault may be the first to cut a link.
-func (c *Chain) noteOpenLinks() {
-	if !slices.ContainsFunc(c.inForce, cutsLinks) {
-		c.cutSince = time.Now()
+// retire follows each heal. After an error, the faults stay in force, so that Chain.Heal tries again.
+func (f *faults) retire(err error, healed ...*Injection) {
+	if err != nil {
+		f.journal.fail(err)
+		return
+	}
+	f.inForce = sets.Except(f.inForce, healed)
+
+	// TCP doubles its timeout with each retransmission (RFC 6298, §5.5), so the next one can take as long as the link has been cut.
+	resent := time.Now().Add(time.Since(f.cutSince))
+	if slices.ContainsFunc(healed, cutsLinks) && resent.After(f.resent) {
+		f.resent = resent
 	}
 }
 
 func cutsLinks(f *Injection) bool { return len(f.Cut) > 0 }
 
-// retire follows the heal of some faults.
-func (c *Chain) retire(faults ...*Injection) {
-	c.inForce = sets.Filter(c.inForce, func(f *Injection) bool { return !slices.Contains(faults, f) })
-
-	// TCP doubles its timeout with each retransmission (RFC 6298, §5.5), so the next one can take as long as the link has been cut.
-	resent := time.Now().Add(time.Since(c.cutSince))
-	if slices.ContainsFunc(faults, cutsLinks) && resent.After(c.resent) {
-		c.resent = resent
+// backOff returns how much longer TCP may wait before it retransmits what a partition or a power cut has dropped.
+func (f *faults) backOff() time.Duration {
+	resent := f.resent
+	if backend, ok := f.cluster.(control.Retransmitter); ok {
+		resent = backend.Retransmitted()
 	}
+	return max(0, time.Until(resent))
 }
 
-// heal lets some nodes take part again. Their links to nodes that are cut off stay closed.
-func (c *Chain) heal(ctx context.Context, nodes []string) {
-	c.cuts = slices.DeleteFunc(c.cuts, func(cut cut) bool { return slices.Contains(nodes, cut.node) })
-	c.applyCuts(ctx)
-
-	isDue := func(f *Injection) bool { return f.Word != Fast && !cutWords.Has(f.Word) }
-	c.end(ctx, sets.Filter(hitting(c.inForce, nodes), isDue))
+// endIn heals the faults that keep any of these nodes in a state, and reports whether there were any.
+func (f *faults) endIn(ctx context.Context, state State, nodes ...string) bool {
+	some := hitting(f.inState(state), nodes...)
+	f.end(ctx, some)
+	return len(some) > 0
 }
 
-// start starts those of the nodes that a fault has ended.
-func (c *Chain) start(ctx context.Context, nodes []string) {
-	c.end(ctx, hitting(c.inState(Ended), nodes))
+// start starts those of the nodes that a fault has killed.
+func (f *faults) start(ctx context.Context, nodes ...string) { f.endIn(ctx, Ended, nodes...) }
+
+// adoptExit reports whether the heal of a fault will restart a node that has exited. The node counts as killed until then.
+func (f *faults) adoptExit(node string) bool {
+	for _, fault := range hitting(f.inForce, node) {
+		if fault.Restarts {
+			fault.State = Ended
+			return true
+		}
+	}
+	return false
 }
 
-// resume reports whether a node was paused.
-func (c *Chain) resume(ctx context.Context, nodes []string) bool {
-	pauses := hitting(c.inState(Paused), nodes)
-	c.end(ctx, pauses)
-	return len(pauses) > 0
+// hitting returns those of the faults that hit any of the nodes.
+func hitting(all []*Injection, nodes ...string) []*Injection {
+	return sets.Filter(all, func(f *Injection) bool { return len(sets.Intersect(f.Nodes, nodes)) > 0 })
 }
 
-func hitting(faults []*Injection, nodes []string) []*Injection {
-	return sets.Filter(faults, func(f *Injection) bool { return len(sets.Intersect(f.Nodes, nodes)) > 0 })
+// localAt returns the faults at the processes, disks and clocks of some nodes.
+func (f *faults) localAt(nodes ...string) []*Injection {
+	return sets.Filter(hitting(f.inForce, nodes...), func(fault *Injection) bool { return fault.Bars != nil })
 }
 
-func (c *Chain) inState(states ...State) []*Injection {
-	return sets.Filter(c.inForce, func(f *Injection) bool { return slices.Contains(states, f.State) })
+func (f *faults) inState(states ...State) []*Injection {
+	return sets.Filter(f.inForce, func(fault *Injection) bool { return slices.Contains(states, fault.State) })
 }
+
+// nodesIn returns the nodes that a fault keeps in one of these states.
+func (f *faults) nodesIn(states ...State) group {
+	some := f.inState(states...)
+	return sets.Filter(f.view.nodes, func(node string) bool { return len(hitting(some, node)) > 0 })
+}
+
+func (f *faults) killed() group { return f.nodesIn(Ended) }
+
+func (f *faults) hung() group { return f.nodesIn(Blocked) }
+
+func (f *faults) fast() group { return f.nodesIn(Mistimed) }
+
+// isImpaired reports whether a fault is in force under which even a correct store need not serve.
+func (f *faults) isImpaired() bool { return len(f.inState(Impaired)) > 0 }

@@ -5,23 +5,35 @@ import (
 	"slices"
 	"sync"
 
+	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
-// gate holds what nodes send over closed links, with the tap of the network. It changes nothing, and each connection keeps its order,
-// so the nodes see only delays, and the end of a connection.
+// gate holds back what nodes send over closed links, both TCP and UDP. It alters no data, and each connection keeps its order, so the nodes
+// see only delays, and sometimes a reset. It needs a backend whose traffic the lab can tap, as in virtual time; otherwise the gate is nil.
+// The backend calls See and SeeDatagram from its own goroutines.
 type gate struct {
-	tap containers.Tap
+	backend containers.Tappable
+	tap     containers.Tap // set when the gate is installed
 
 	mu      sync.Mutex // never held during a call of the tap
-	nodes   []string
-	open    func(control.Link) bool
+	nodes   group
+	open    linkSet
 	cuts    []*gateCut // they close links, whatever `open` says
 	queues  []*queue   // the oldest first
 	usesTCP bool       // one node has sent another something over TCP
-	passed  int        // number of pieces and messages that it has let through
+	passed  int        // how often it has let data through
+}
+
+// newGate returns a gate whose links are all open, or nil if the cluster has no tap.
+func newGate(cluster harness.Cluster, nodes group) *gate {
+	backend, ok := cluster.(containers.Tappable)
+	if !ok {
+		return nil
+	}
+	return &gate{backend: backend, nodes: nodes, open: anyLink}
 }
 
 // queue is what waits in one direction of one connection.
@@ -41,15 +53,11 @@ type message struct {
 	gossip bool // a datagram of a store that also uses TCP
 }
 
-// ofRaft leaves out gossip, which must not count as a vote, a request or a snapshot. The lab reads no message, so it also leaves out
-// the Raft of a store that sends it over UDP, and something else over TCP. The scenarios with late messages are then not reached.
+// ofRaft returns the messages that belong to Raft. Gossip must not count as a vote, a request or a snapshot. The lab reads no messages, so it
+// is wrong about a store that sends Raft over UDP and something else over TCP. The scenarios with late messages are then inconclusive.
 func ofRaft(messages []message) []message {
 	return sets.Filter(messages, func(m message) bool { return !m.gossip })
 }
-
-func anyLink(control.Link) bool { return true }
-
-func noLink(control.Link) bool { return false }
 
 // Tapped implements containers.Listener.
 func (g *gate) Tapped(tap containers.Tap, _ error) { g.tap = tap }
@@ -60,6 +68,7 @@ func (g *gate) See(p containers.Piece) bool { return g.holds(p, false) }
 // SeeDatagram implements containers.DatagramListener. Without it, a closed link would not cut off a store that uses UDP.
 func (g *gate) SeeDatagram(p containers.Piece) bool { return g.holds(p, true) }
 
+// holds reports whether the gate keeps a piece of data.
 func (g *gate) holds(p containers.Piece, datagram bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -106,15 +115,15 @@ func (g *gate) passedSoFar() int {
 	return g.passed
 }
 
-// admit lets the gate hold the messages of a new node too.
-func (g *gate) admit(node string) {
+// admit lets the gate hold the messages of new nodes too.
+func (g *gate) admit(nodes group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.nodes = with(g.nodes, node)
+	g.nodes = sets.Union(g.nodes, nodes)
 }
 
 // openOnly opens these links, delivers what waits on them, and closes all others.
-func (g *gate) openOnly(ctx context.Context, links func(control.Link) bool) error {
+func (g *gate) openOnly(ctx context.Context, links linkSet) error {
 	g.mu.Lock()
 	g.open = links
 	g.mu.Unlock()
@@ -135,7 +144,7 @@ func (g *gate) flush(ctx context.Context) error {
 }
 
 // waiting returns the messages on some links, except the late ones.
-func (g *gate) waiting(on func(control.Link) bool) (messages []message) {
+func (g *gate) waiting(on linkSet) (messages []message) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, q := range g.queues {
@@ -146,13 +155,18 @@ func (g *gate) waiting(on func(control.Link) bool) (messages []message) {
 	return messages
 }
 
+func (g *gate) hasWaiting(on linkSet) bool { return len(g.waiting(on)) > 0 }
+
+func (g *gate) waitingRaft(on linkSet) []message { return ofRaft(g.waiting(on)) }
+
+// deliver passes messages to their receivers, whether their links are open or not.
 func (g *gate) deliver(ctx context.Context, messages ...message) error {
 	for _, m := range messages {
 		g.mu.Lock()
 		data := m.data[:m.size]
 		g.mu.Unlock()
 
-		// Release would also deliver the other direction, and all that has followed.
+		// Tap.Release would also deliver the other direction, and all that has followed.
 		if err := g.tap.Replace(ctx, m.conn, m.fromClient, m.size, data); err != nil {
 			return err
 		}
@@ -184,7 +198,7 @@ func (g *gate) release(ctx context.Context, q *queue) error {
 }
 
 // reset ends the connections whose data waits on some links, unless a late message needs them.
-func (g *gate) reset(ctx context.Context, on func(control.Link) bool) error {
+func (g *gate) reset(ctx context.Context, on linkSet) error {
 	for _, m := range g.waiting(on) {
 		isOfConn := func(q *queue) bool { return q.conn == m.conn }
 

@@ -8,12 +8,14 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// gateCut is a control.Cut whose messages wait at the gate. A held message is its evidence.
+// gateCut is a partition whose messages wait at the gate instead of being dropped. It implements control.Cut for package fault, and the
+// number of held messages is its evidence. It adds itself to the gate's cuts, and removes itself at its heal.
 type gateCut struct {
 	gate *gate
 	held map[control.Link]uint64 // has a key for each link that is cut; guarded by gate.mu
 }
 
+// cut implements Order.Gate.
 func (g *gate) cut(_ context.Context, links []control.Link) (control.Cut, error) {
 	c := &gateCut{gate: g, held: map[control.Link]uint64{}}
 	for _, link := range links {

@@ -157,9 +157,9 @@ func gossiping(t *testing.T) *wire {
 
 func TestGossipPassesButIsNoRoundOfMessages(t *testing.T) {
 	w := gossiping(t)
-	c := &Chain{gate: w.gate}
+	n := &network{journal: &journal{}, gate: w.gate}
 
-	counted := c.pass(t.Context(), anyLink)
+	counted := n.pass(t.Context(), anyLink)
 	if counted || w.arrived[1] != "ping" {
 		t.Errorf("the round counts: %v, and %q has arrived", counted, w.arrived[1])
 	}

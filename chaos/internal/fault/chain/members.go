@@ -2,53 +2,51 @@ package chain
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault/operator"
-	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
-	"raftlab/internal/backend/containers"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
-
-// This file settles the changes that a chain makes to the members, and undoes them after a round.
 
 const (
 	voter   = roster.Voter
 	learner = roster.Learner
 	outside = roster.Outside
 
-	inDoubt roster.Standing = "in doubt" // a change of the chain may or may not take effect, or the voters may not know it yet
+	inDoubt roster.Standing = "in doubt" // a change may or may not take effect, or the voters may not know of it yet
 )
 
-// members adds to the roster what the chain has asked for.
+// members knows the Raft configuration. The run's roster says what the store has shown, and members adds the commands that the chain has
+// sent. A command puts its node in doubt until the settler has decided its outcome, and marks it as changed until the resizer has undone it.
 type members struct {
-	roster    *roster.Roster
-	size      int             // the number of nodes at the start of the chain
-	witnesses []string        // they had applied nothing then, so they may keep no state
-	changes   map[string]bool // the nodes that the chain must restore, and whether each is in doubt
-	commands  []*command      // whose effect is not settled, the oldest first
+	changes      map[string]bool // has a key for each changed node, which is true while the node is in doubt
+	commands     []*command      // whose outcome is not settled, the oldest first
+	expelled     group           // the nodes that a leader was asked to remove
+	witnesses    group           // the nodes that had applied nothing at the start of the chain, so they may keep no data
+	unrestorable bool            // the store has refused to undo a change, or a changed node has crashed
 
-	expelled []string // a leader was asked to remove them
-	refused  bool     // the store did not let the chain restore the members
-
-	extraRounds int // repeat a round that a cautious leader has refused
+	size            int  // the number of nodes at the start of the chain
+	replacesRemoved bool // see Config.ReplacesRemoved
+	roster          *roster.Roster
+	view            *view
 }
 
-func newMembers(r *roster.Roster, nodes []string, seen statuses) members {
-	isWitness := func(node string) bool {
+func newMembers(r *roster.Roster, v *view, replacesRemoved bool) *members {
+	return &members{changes: map[string]bool{}, size: len(v.nodes), replacesRemoved: replacesRemoved, roster: r, view: v}
+}
+
+// findWitnesses reads the statuses at the start of the chain.
+func (m *members) findWitnesses(seen statuses) {
+	m.witnesses = sets.Filter(m.view.nodes, func(node string) bool {
 		return seen[node].Role != "" && pending.Index(seen[node], pending.Furthest(seen)) == 0
-	}
-	return members{roster: r, size: len(nodes), witnesses: sets.Filter(nodes, isWitness), changes: map[string]bool{}}
+	})
 }
 
+// of returns whether a node is a voter, a learner, outside of the cluster, or in doubt.
 func (m *members) of(node string) roster.Standing {
 	if m.changes[node] {
 		return inDoubt
@@ -56,294 +54,115 @@ func (m *members) of(node string) roster.Standing {
 	return m.roster.Record().Last(node).Standing
 }
 
-func (m *members) with(nodes []string, s roster.Standing) []string {
-	return sets.Filter(nodes, func(node string) bool { return m.of(node) == s })
+// all returns the nodes with this standing.
+func (m *members) all(s roster.Standing) group {
+	return sets.Filter(m.view.nodes, func(node string) bool { return m.of(node) == s })
 }
+
+func (m *members) voters() group { return m.all(voter) }
+
+// lacksVoters reports whether there are too few voters for a round.
+func (m *members) lacksVoters() bool { return len(m.voters()) < NodesMin }
 
 // isListed reports whether the leader must send entries to the node.
 func (m *members) isListed(node string) bool { return m.of(node) == voter || m.of(node) == learner }
 
 func (m *members) changed() bool { return len(m.changes) > 0 }
 
-func (m *members) changedNodes() []string { return slices.Sorted(maps.Keys(m.changes)) }
+func (m *members) changedNodes() group { return slices.Sorted(maps.Keys(m.changes)) }
 
-func (m *members) endedCommands() []*command { return sets.Filter(m.commands, (*command).ended) }
-
-func (c *Chain) voters() []string { return c.members.with(c.Nodes, voter) }
-
-// votersAtWorst returns the possible configuration in which a group has the smallest share of the votes.
-func (c *Chain) votersAtWorst(group []string) []string {
-	return append(c.voters(), without(c.members.with(c.Nodes, inDoubt), group...)...)
+// isIntact reports whether the cluster has its original size, and all nodes vote except the learners that the store has chosen itself.
+func (m *members) isIntact() bool {
+	ownLearners := without(m.all(learner), m.changedNodes()...)
+	return len(m.view.nodes) == m.size && len(m.voters())+len(ownLearners) == m.size
 }
 
-// hasQuorum reports whether a group is a majority of each configuration that may be in force.
-func (c *Chain) hasQuorum(group []string) bool {
-	return c.isMajority(group, c.votersAtWorst(group))
+// votersAtWorst returns the possible configuration in which some nodes have the smallest share of the votes.
+func (m *members) votersAtWorst(nodes group) group {
+	return append(m.voters(), without(m.all(inDoubt), nodes...)...)
 }
 
-func (c *Chain) isMajority(group, voters []string) bool {
-	return len(group) == len(c.Nodes) || 2*len(sets.Intersect(voters, group)) > len(voters)
+// hasQuorum reports whether the nodes are a majority of each configuration that may be in force.
+func (m *members) hasQuorum(nodes group) bool { return m.isMajority(nodes, m.votersAtWorst(nodes)) }
+
+func (m *members) isMajority(nodes, voters group) bool {
+	return len(nodes) == len(m.view.nodes) || 2*len(voters.among(nodes)) > len(voters)
 }
 
-// settle ends the doubt about the nodes whose commands had ended before a write that the whole group has applied. A command that has failed
-// may still wait in a node or at a cut, unless the group has all nodes.
-func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
-	m := &c.members
-	for _, node := range m.with(c.Nodes, inDoubt) {
-		concerns := func(cmd *command) bool { return cmd.node == node && cmd.changesMembers() }
-		commands := sets.Filter(m.commands, concerns)
-		isOver := len(commands) > 0 && len(sets.Intersect(commands, ended)) == len(commands)
-		if !isOver {
-			continue
-		}
-
-		last := commands[len(commands)-1]
-		mayUndoLast := func(cmd *command) bool { return !cmd.succeeded() && cmd.task != last.task }
-		failed := !last.succeeded() || last.isRaced || slices.ContainsFunc(commands, mayUndoLast)
-		if failed && len(group) < len(c.Nodes) {
-			continue
-		}
-
-		isDemotion := last.task == harness.LearnerTask && !failed
-		votes, err := c.operator().IsVoter(ctx, c.leader, node)
-		if err != nil {
-			continue
-		}
-		if !failed && votes != (last.task == harness.AddTask) {
-			if !c.auditChange(ctx, last) {
-				continue
-			}
-			votes = !votes
-		}
-
-		standing := outside
-		switch {
-		case votes && !c.hasArrived(ctx, node, group):
-			continue
-		case votes:
-			standing = voter
-		case last.task == harness.AddTask: // it may be a learner that the store promotes by itself, as raftd does
-			continue
-		case isDemotion && c.hasJoined(ctx, node):
-			standing = learner
-		}
-
-		m.roster.NoteCommand(c.leader, node, standing, c.now())
-		m.changes[node] = false
-		m.commands = slices.DeleteFunc(m.commands, concerns)
-		if m.isListed(node) {
-			c.exits().NoteMember(node)
-		}
-	}
+// isSafe reports whether a competent operator might give a command: it must leave a voter, and not bring back a node that is to be replaced.
+func (m *members) isSafe(word Word, node string) bool {
+	takesLastVote := (word == Remove || word == Learner) && len(without(m.voters(), node)) == 0
+	bringsBack := word != Remove && word != Transfer && m.isBanned(node)
+	return !takesLastVote && !bringsBack
 }
 
-// hasArrived is false for a node that a storm has added, but that has no log yet, or knows only of its removal. It need not vote.
-func (c *Chain) hasArrived(ctx context.Context, node string, group []string) bool {
-	isEmpty := node == c.named[TheNewNode] && progress(c.latest[node]) == 0
-	if !c.plan.HasStorm() || !isEmpty && !slices.Contains(c.members.expelled, node) {
-		return true
-	}
-	return slices.Contains(group, node) && c.awaitFollowers(ctx, []string{node}, c.elections(1), never)
-}
+// isBanned reports whether a node was removed, and must not return.
+func (m *members) isBanned(node string) bool { return m.replacesRemoved && m.expelled.has(node) }
 
-// auditChange follows an acknowledged change that the leader does not show, and reports whether it has taken effect late.
-func (c *Chain) auditChange(ctx context.Context, cmd *command) bool {
-	c.operator().Audit(ctx, cmd.node)
-	votes, err := c.operator().IsVoter(ctx, c.leader, cmd.node)
-	if err == nil && votes != (cmd.task == harness.AddTask) {
-		c.miss("the command %s %s had no effect", cmd.task, cmd.node)
-		return false
-	}
-	return err == nil
-}
-
-// awaitVoters gives a store that has demoted a node by itself the time to promote it again, if the next round needs its vote.
-func (c *Chain) awaitVoters(ctx context.Context) {
-	isShort := func() bool { return len(c.voters()) < NodesMin }
-	if c.record.Broken || len(c.Nodes) < NodesMin || !isShort() {
-		return
-	}
-
-	poll(ctx, c.patience(), func() bool {
-		c.operator().AskForVoters(ctx)
-		return !isShort() || !c.requireRunning(ctx, c.Nodes)
+// noteCommand registers a command that is about to be sent.
+func (m *members) noteCommand(cmd *command) {
+	cmd.isRaced = slices.ContainsFunc(m.commands, func(other *command) bool {
+		return other.changes(cmd.node) && other.task != cmd.task && !other.ended()
 	})
-	c.record.Broken = !c.catchUp(ctx)
-}
 
-// hasJoined reports whether a learner has heard of a leader. The command learner of some stores succeeds for any node, but adds none.
-func (c *Chain) hasJoined(ctx context.Context, node string) bool {
-	knowsTerm := func() bool { return c.lastStatus(ctx, node).Term >= c.latest[c.leader].Term }
-	if node == c.named[TheNewNode] && !poll(ctx, c.elections(1), knowsTerm) {
-		c.miss("the learner command did not add %s", node)
-		return false
+	m.commands = append(m.commands, cmd)
+	if cmd.changesMembers() {
+		m.doubt(cmd.node)
 	}
-	return true
-}
-
-// startNewNode is the step start. The node is in doubt, because some join by themselves.
-func (c *Chain) startNewNode(ctx context.Context) bool {
-	if !c.startEmpty(ctx) {
-		c.miss("no spare node was left")
-		return false
+	if cmd.task == harness.RemoveTask {
+		m.expelled = with(m.expelled, cmd.node)
 	}
-
-	poll(ctx, statusMax, func() bool { return c.status(ctx, c.named[TheNewNode]).Role != "" })
-	return c.err == nil
 }
 
-// startEmpty reports whether a spare node was left.
-func (c *Chain) startEmpty(ctx context.Context) bool {
-	node, err := c.addNode(ctx)
-	if errors.Is(err, containers.ErrNoSpares) {
-		return false
-	}
+func (m *members) doubt(node string) { m.changes[node] = true }
 
-	c.fail(err)
-	c.named[TheNewNode] = node
-	started := Event{What: Start, Node: node}
-	c.note(started)
-	c.Announce(len(c.record.Rounds), started)
-	return true
+// settle ends the doubt about a node, whose standing the leader has shown at the given time.
+func (m *members) settle(node string, standing roster.Standing, at time.Duration) {
+	m.roster.NoteCommand(m.view.leader, node, standing, at)
+	m.changes[node] = false
+	m.commands = sets.Except(m.commands, m.changesOf(node))
 }
 
-func (c *Chain) addNode(ctx context.Context) (string, error) {
-	ctx, cancel := uninterrupted(ctx)
-	defer cancel()
-	node, err := c.Cluster.(control.ResizableCluster).Add(ctx)
-	if node.Name == "" {
-		return "", err
-	}
-
-	c.Nodes = with(c.Nodes, node.Name)
-	c.exits().NoteNewcomer(node.Name)
-	c.members.changes[node.Name] = true
-	if c.gate != nil {
-		c.gate.admit(node.Name)
-	}
-	c.applyCuts(ctx)
-	return node.Name, err
+// changesOf returns the unsettled membership changes of a node.
+func (m *members) changesOf(node string) []*command {
+	return sets.Filter(m.commands, func(cmd *command) bool { return cmd.changes(node) })
 }
 
-func (c *Chain) dropNode(ctx context.Context, node string) error {
-	ctx, cancel := uninterrupted(ctx)
-	defer cancel()
-	c.Nodes = without(c.Nodes, node)
-	delete(c.members.changes, node)
+// forget follows the undoing of a node's change.
+func (m *members) forget(node string) { delete(m.changes, node) }
 
-	defer c.exits().Begin(exits.Cause{Kind: exits.Kill, Node: node})()
-	return c.Cluster.(control.ResizableCluster).Drop(ctx, node)
-}
-
-// restoreMax is the time that the fault leave also gives a change.
-const restoreMax = time.Minute
-
-// refusal is a command that has not succeeded, however often the chain repeated it.
-type refusal struct {
-	command string
-	since   time.Duration
-	err     error
-}
-
-func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.command, r.err) }
-
-// restoreMembers reports whether the cluster has as many voters as before the round, or as many as its spare nodes allow.
-func (c *Chain) restoreMembers(ctx context.Context) bool {
-	err := c.tryToRestore(ctx, c.patience())
-	refused, isRefusal := errors.AsType[refusal](err)
-	if !isRefusal || c.err != nil || errors.Is(refused.err, harness.ErrUnsupported) {
-		c.fail(err)
-		return err == nil
-	}
-
-	span := c.newSpan(ctx, c.Nodes)
-	span.Interval = control.Interval{From: refused.since, To: c.now()}
-	span.Refused = refused.command
-	c.record.Spans = append(c.record.Spans, span)
-	c.members.refused = ctx.Err() == nil // otherwise, Heal tries again
-	return false
-}
-
-// tryToRestore gives each change the time `limit`. It can be repeated.
-func (c *Chain) tryToRestore(ctx context.Context, limit time.Duration) error {
-	m := &c.members
-	for m.changed() {
-		node := m.changedNodes()[0]
-		isSurplus := node == c.named[TheNewNode] && len(c.Nodes) > m.size
-		isBanned := c.ReplacesRemoved && slices.Contains(m.expelled, node) && m.of(node) != voter
-
-		task := harness.AddTask
-		if isSurplus || isBanned {
-			task = harness.RemoveTask
-		}
-		if err := c.restore(ctx, task, node, limit); err != nil {
-			return err
-		}
-		delete(m.changes, node)
-
-		if task == harness.RemoveTask {
-			if err := c.replace(ctx, node); err != nil {
-				return err
-			}
-		}
-	}
-
+// forgetCommands follows the undoing of all changes.
+func (m *members) forgetCommands() {
 	m.commands = nil
 	m.expelled = nil
-	return nil
 }
 
-// replace drops a node that is no member, and starts an empty one if the cluster is now too small.
-func (c *Chain) replace(ctx context.Context, node string) error {
-	if err := c.dropNode(ctx, node); err != nil || len(c.Nodes) >= c.members.size {
-		return err
-	}
-
-	newcomer, err := c.addNode(ctx)
-	if errors.Is(err, containers.ErrNoSpares) {
-		return nil
-	}
-	if err == nil {
-		c.note(Event{What: Replace, Node: node, Peer: newcomer})
-	}
-	return err
+// noteCrash gives up on restoring the members if a changed node has crashed, because to add it again, Chain.Heal would restart it.
+func (m *members) noteCrash(node string) {
+	m.unrestorable = m.unrestorable || m.changedNodes().has(node)
 }
 
-// learnerRemovals is how often the chain tries to remove a learner. The command member does not show one.
-const learnerRemovals = 3
+// noteRefusal follows a failure to undo a change. Unless that is final, Chain.Heal tries again.
+func (m *members) noteRefusal(isFinal bool) { m.unrestorable = isFinal }
 
-// restore repeats add or remove until the leader shows its effect. Other nodes may have a configuration that was overwritten.
-func (c *Chain) restore(ctx context.Context, task harness.Task, node string, limit time.Duration) error {
-	change := operator.Change{Task: task, Node: node}
-	sender := c.operator()
-	sender.TryMax = changeMax
+// awaitCommands returns when all commands have ended.
+func (m *members) awaitCommands(ctx context.Context) {
+	for _, cmd := range m.commands {
+		await(ctx, answerMax, cmd.ended)
+	}
+}
 
-	switch {
-	case task == harness.AddTask:
-		c.revive(ctx, node)
-		sender.Meanwhile = func(ctx context.Context) {
-			c.revive(ctx, node)
-			c.operator().Meanwhile(ctx)
+// awaitChangesAt gives some nodes a moment to answer their membership changes. A fault elsewhere may block one for longer.
+func (m *members) awaitChangesAt(ctx context.Context, nodes group) {
+	isOpen := func(cmd *command) bool { return cmd.changesMembers() && nodes.has(cmd.at) && !cmd.ended() }
+	await(ctx, statusMax, func() bool { return !slices.ContainsFunc(m.commands, isOpen) })
+}
+
+// awaitTurn waits until the earlier commands of the event's kind have ended. Only different removals may overlap.
+func (m *members) awaitTurn(ctx context.Context, e Event, node string) {
+	for _, earlier := range m.commands {
+		if earlier.task == taskOf(e) && (earlier.task != harness.RemoveTask || earlier.node == node && earlier.at == e.Node) {
+			await(ctx, answerMax, earlier.ended)
 		}
-	case c.members.of(node) == learner:
-		change.TriesMin = learnerRemovals
-	default:
-		change.TriesMin = 1
 	}
-
-	since := c.now()
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := sender.Complete(limited, &change, nil)
-	if err == nil && task == harness.AddTask {
-		c.exits().NoteMember(node)
-	}
-
-	switch {
-	case err == nil:
-		return nil
-	case task == harness.RemoveTask && node == c.currentLeader(ctx): // a correct leader may refuse that
-		return fmt.Errorf("%s did not remove itself, and the lab could not transfer leadership: %w", node, err)
-	}
-	return refusal{command: fmt.Sprintf("%s %s", task, node), since: since, err: err}
 }

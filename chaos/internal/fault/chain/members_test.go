@@ -12,6 +12,11 @@ import (
 	"raftlab/harness"
 )
 
+// membersOf returns a cluster of voters whose leader is the first.
+func membersOf(nodes ...string) *members {
+	return newMembers(&roster.Roster{}, &view{nodes: nodes, leader: nodes[0]}, false)
+}
+
 func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testing.T) {
 	for _, test := range []struct {
 		third roster.Standing
@@ -24,25 +29,25 @@ func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testi
 		{inDoubt, []string{"n1", "n3"}, false},
 		{inDoubt, []string{"n1", "n2"}, true},
 	} {
-		c := Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}}
-		c.members = members{roster: &roster.Roster{}, changes: map[string]bool{"n3": test.third == inDoubt}}
-		if test.third != inDoubt {
-			c.members.roster.NoteCommand("n1", "n3", test.third, 0)
+		m := membersOf("n1", "n2", "n3")
+		if test.third == inDoubt {
+			m.doubt("n3")
+		} else {
+			m.roster.NoteCommand("n1", "n3", test.third, 0)
 		}
-		if c.hasQuorum(test.group) != test.want {
+		if m.hasQuorum(test.group) != test.want {
 			t.Errorf("%+v: got the opposite", test)
 		}
 	}
 }
 
 func TestLearnersBelongToNoMajority(t *testing.T) {
-	c := Chain{Config: Config{Nodes: []string{"n1", "n2", "n3", "n4", "n5"}}}
-	c.members = newMembers(&roster.Roster{}, c.Nodes, nil)
-	c.members.roster.NoteStatus("n4", harness.Status{Role: "learner"}, 0)
-	c.members.roster.NoteStatus("n5", harness.Status{Role: "learner"}, 0)
+	m := membersOf("n1", "n2", "n3", "n4", "n5")
+	m.roster.NoteStatus("n4", harness.Status{Role: "learner"}, 0)
+	m.roster.NoteStatus("n5", harness.Status{Role: "learner"}, 0)
 
-	if !c.hasQuorum([]string{"n1", "n2"}) || c.hasQuorum([]string{"n1", "n4", "n5"}) {
-		t.Errorf("the voters are %v", c.voters())
+	if !m.hasQuorum([]string{"n1", "n2"}) || m.hasQuorum([]string{"n1", "n4", "n5"}) {
+		t.Errorf("the voters are %v", m.voters())
 	}
 }
 
@@ -59,29 +64,29 @@ func (withoutN4) Perform(_ context.Context, _ harness.Cluster, _ harness.Task, _
 }
 
 func TestANodeWhoseAddHasFailedMayStillGetItsVote(t *testing.T) {
-	c := Chain{Config: Config{Operator: operator.Operator{System: withoutN4{}}, Nodes: []string{"n1", "n2", "n3", "n4"}}, leader: "n1"}
+	m := membersOf("n1", "n2", "n3", "n4")
 	add := &command{task: harness.AddTask, at: "n1", node: "n4"}
 	add.result.Store(new(errors.New("not ready yet")))
-	c.Operator.Log = operator.NewLog(time.Now())
-	c.members = members{roster: c.Operator.Log.Roster(), changes: map[string]bool{"n4": true}, commands: []*command{add}}
+	m.noteCommand(add)
+	sender := &commands{base: operator.Operator{System: withoutN4{}, Log: operator.NewLog(time.Now())}}
+	s := settler{journal: inRound(), view: m.view, members: m, commands: sender}
 
-	c.settle(t.Context(), c.members.endedCommands(), c.Nodes)
-	if c.hasQuorum([]string{"n1", "n2"}) {
+	s.settle(t.Context(), "n4", m.commands, m.view.nodes)
+	if m.hasQuorum([]string{"n1", "n2"}) {
 		t.Error("progress is demanded from two of four possible voters")
 	}
 }
 
 func TestARoundRecordsARefusalUnlessTheCommandIsAboutItsReceiver(t *testing.T) {
-	var c Chain
-	c.record.Rounds = []Round{{}}
+	var round Round
 	for _, node := range []string{"n1", "n2"} {
 		transfer := &command{task: harness.TransferTask, at: "n1", node: node}
 		transfer.result.Store(new(errors.New("not to " + node)))
-		c.noteAnswer(transfer)
+		round.noteAnswer(transfer)
 	}
 
 	want := Answer{Command: Transfer, Error: "not to n2"}
-	if got := c.round().Answers; len(got) != 1 || got[0] != want {
+	if got := round.Answers; len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want only %+v", got, want)
 	}
 }
@@ -90,10 +95,10 @@ func TestTheChainWaitsForALateAnswerOfAHealthyNodeOnly(t *testing.T) {
 	for at, want := range map[string]bool{"n1": true, "n3": false} {
 		synctest.Test(t, func(t *testing.T) {
 			cmd := &command{task: harness.AddTask, at: at, node: "n2"}
-			c := &Chain{members: members{commands: []*command{cmd}}}
+			m := members{commands: []*command{cmd}}
 			defer time.AfterFunc(3*asking, func() { cmd.result.Store(new(error)) }).Stop()
 
-			c.awaitChangesAt(t.Context(), []string{"n1"})
+			m.awaitChangesAt(t.Context(), []string{"n1"})
 			if cmd.ended() != want {
 				t.Errorf("the command at %s has ended: %v, want %v", at, cmd.ended(), want)
 			}

@@ -8,7 +8,7 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// This file has all that passes between a chain and package fault.
+// This file has the data that passes between a chain and package fault: an Order goes out, and Injections come back.
 
 // Order asks for the fault that a word stands for.
 type Order struct {
@@ -20,8 +20,8 @@ type Order struct {
 	Hold  time.Duration // of a power cut: see control.PowerCut
 	Seed  uint64
 	When  string // see Event.When
-	// Meanwhile brings about the moment for which the fault waits. It may be nil.
-	Meanwhile func(struck func() bool)
+	// Meanwhile runs while the fault is armed, and provokes the moment for which it waits. `hit` reports whether it has come. It may be nil.
+	Meanwhile func(hit func() bool)
 
 	Round   int
 	Members []string
@@ -30,7 +30,7 @@ type Order struct {
 	Gate func(context.Context, []control.Link) (control.Cut, error)
 }
 
-// Injection is the answer to an Order.
+// Injection is a fault that package fault has begun for an Order. The chain changes only its State.
 type Injection struct {
 	Word  Word
 	Name  string // of the fault, as in a schedule
@@ -38,7 +38,7 @@ type Injection struct {
 	Peers []string // as in the Order
 	State State
 	Cut   []control.Link
-	// Restarts is true if the heal starts a node that has ended.
+	// Restarts is true if the heal restarts a node that has exited.
 	Restarts bool
 	// Outlasts is true if the fault holds for the next process of its node too.
 	Outlasts bool
@@ -47,7 +47,7 @@ type Injection struct {
 	// Heal ends the fault, and checks its evidence. It can be repeated after an error.
 	Heal func(context.Context) error
 
-	// What a fault at a disk call has met.
+	// What has become of a fault that waited for a disk call.
 	File  string // empty if the call did not come
 	Calls int
 	Seen  []containers.DiskCall // see Trace
@@ -61,7 +61,7 @@ type State int
 const (
 	Working  State = iota
 	Over           // the fault has done all its work, and only needs its heal
-	Ended          // the process has ended
+	Ended          // the process has exited, or was killed
 	Paused         // the process is stopped
 	Blocked        // the process cannot write
 	Isolated       // the process reaches no majority

@@ -6,168 +6,186 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
-// This file keeps a situation until the store makes progress in it, or until the rule of progress can decide. It records who was
-// connected, and leaves the verdict to that rule.
+// progress leaves the faults as they are until the store serves, or until the stall has lasted long enough for the liveness check to report
+// it. It gives no verdict itself: it records each wait as a Span, which tells that check who was connected.
+type progress struct {
+	flooded bool // the last wait exceeded its limit in messages, rather than in time
 
-func (c *Chain) patience() time.Duration {
-	if c.Patience == nil {
-		return c.electionMax()
-	}
-	return c.Patience() + c.backOff()
+	checkPatience func() time.Duration                   // see Config.Patience
+	isOverdue     func(pending.Wait, time.Duration) bool // see Config.IsOverdue
+
+	journal   *journal
+	view      *view
+	pace      *pace
+	clients   *clients
+	gate      *gate
+	late      *lateMessages
+	faults    *faults
+	network   *network
+	members   *members
+	processes *processes
+	observer  *observer
 }
 
-// backOff returns how much longer TCP may wait before it sends again what a partition or a power cut has dropped.
-func (c *Chain) backOff() time.Duration {
-	resent := c.resent
-	if backend, ok := c.Cluster.(control.Retransmitter); ok {
-		resent = backend.Retransmitted()
+// patience returns the time limit of a wait.
+func (p *progress) patience() time.Duration {
+	if p.checkPatience == nil {
+		return p.pace.electionMax()
 	}
-	return max(0, time.Until(resent))
+	return p.checkPatience() + p.faults.backOff()
 }
 
-// requireWrite reports whether a connected group has acknowledged a write, and sets c.leader. A group that may be no majority gets only
-// the time of a few elections.
-func (c *Chain) requireWrite(ctx context.Context, group []string) bool {
-	defer c.beginSpan(ctx, group)()
-	served := c.awaitService(ctx, group, pending.Write)
-	c.exhausted = c.exhausted || !served && c.hasQuorum(group)
+// requireWrite reports whether some connected nodes have acknowledged a write. If a majority hasn't, no further round runs.
+func (p *progress) requireWrite(ctx context.Context, nodes group) bool {
+	defer p.beginSpan(ctx, nodes)()
+	served := p.awaitService(ctx, nodes, pending.Write)
+	if !served && p.members.hasQuorum(nodes) {
+		p.journal.exhausted = true
+	}
 	return served
 }
 
-// requireProgress is like requireWrite, but the leader must also answer a read, and each member of the group must catch up. No further
-// write helps it, because the next snapshot could hide that it was stuck.
-func (c *Chain) requireProgress(ctx context.Context, group []string) bool {
-	ended := c.members.endedCommands()
-	endSpan := c.beginSpan(ctx, group)
-
-	followers := sets.Filter(group, c.members.isListed)
-	givesUp := func() bool {
-		c.operator().AskForVoters(ctx)
-		return !c.requireRunning(ctx, group)
-	}
-	advanced := c.awaitService(ctx, group, pending.Write, pending.Read) && c.awaitFollowers(ctx, followers, c.patience(), givesUp)
-
-	endSpan()
-	c.exhausted = c.exhausted || !advanced
-	if advanced {
-		c.settle(ctx, ended, group)
-	}
-	return advanced && ctx.Err() == nil
-}
-
-// beginSpan returns the function that ends the span. The nodes outside of the group must be down or cut off.
-func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
-	span := c.newSpan(ctx, group)
-	isInGroup := func(m lateMessage) bool { return within(group)(m.Link) }
+// beginSpan returns the function that ends the span, and records it if the nodes had to serve. All other nodes must be down or isolated.
+func (p *progress) beginSpan(ctx context.Context, nodes group) (end func()) {
+	span := p.newSpan(ctx, nodes)
 
 	return func() {
-		span.To = c.now()
-		span.Down = without(c.Nodes, c.running(context.WithoutCancel(ctx), c.Nodes)...) // a removed node may have ended meanwhile
-		isUndisturbed := !slices.ContainsFunc(c.late, isInGroup) && !c.isImpaired()
+		span.To = p.journal.now()
+		alive := p.processes.running(context.WithoutCancel(ctx), p.view.nodes...) // a removed node may have exited meanwhile
+		span.Down = p.view.except(alive...)
+		isUndisturbed := !slices.ContainsFunc(p.late.waiting, lateWithin(nodes)) && !p.faults.isImpaired()
 
-		// If the store has changed its voters meanwhile, the judge excuses the wait, and says so.
-		running := without(group, span.Down...)
-		voters := append(without(c.members.with(span.Down, inDoubt), span.Voters...), span.Voters...)
-		if c.isMajority(running, voters) && isUndisturbed && span.To > span.From {
-			c.record.Spans = append(c.record.Spans, span)
+		// If the store has changed its voters meanwhile, the check tolerates the wait, and says so.
+		voters := sets.Union(span.Voters, p.members.all(inDoubt).among(span.Down))
+		if p.members.isMajority(without(nodes, span.Down...), voters) && isUndisturbed && span.To > span.From {
+			p.journal.Spans = append(p.journal.Spans, span)
 		}
 	}
 }
 
-func (c *Chain) newSpan(ctx context.Context, group []string) Span {
+// newSpan describes the members and faults as they are now. The span begins when TCP has recovered from earlier faults.
+func (p *progress) newSpan(ctx context.Context, nodes group) Span {
 	span := Span{
-		Voters: c.votersAtWorst(group), Learners: c.members.with(c.Nodes, learner),
-		Cut: c.closed(), Fast: c.fast(), BadDisks: c.hung(),
+		From: p.journal.now() + p.faults.backOff(), Voters: p.members.votersAtWorst(nodes), Learners: p.members.all(learner),
+		Cut: p.network.closed(), Fast: p.faults.fast(), BadDisks: p.faults.hung(),
 	}
-	span.From = c.now() + c.backOff()
-	span.Removed = without(c.running(ctx, c.Nodes), slices.Concat(span.Voters, span.Learners)...)
+	span.Removed = without(p.processes.running(ctx, p.view.nodes...), slices.Concat(span.Voters, span.Learners)...)
 	return span
 }
 
-// boundsMax ends the wait for a follower that keeps advancing, but too slowly to catch up.
-const boundsMax = 3
+// limitsMax ends the wait for a follower that keeps advancing, but too slowly to catch up, after so many times the limit.
+const limitsMax = 3
 
-// awaitDemand reports whether the cluster has met a demand before a wait was overdue. The function `look` feeds the tracker, and reports
-// whether to go on.
-func (c *Chain) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.Demand, bound time.Duration, look func([]pending.Wait) bool) bool {
+// awaitDemand reports whether the cluster has met a demand before any part of it was overdue. It calls `look` repeatedly with what is still
+// pending. That function feeds the tracker, and reports whether to go on.
+func (p *progress) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.Demand, limit time.Duration, look func([]pending.Wait) bool) bool {
 	isOverdue := func(w pending.Wait) bool {
-		w.To = c.now()
-		isLate := w.To-w.From >= bound
-		c.flooded = !isLate && c.IsOverdue != nil && c.IsOverdue(w, bound)
-		return isLate || c.flooded
+		w.To = p.journal.now()
+		isLate := w.To-w.From >= limit
+		p.flooded = !isLate && p.isOverdue != nil && p.isOverdue(w, limit)
+		return isLate || p.flooded
 	}
 
-	d.Since = c.now()
+	d.Since = p.journal.now()
 	waits := t.Pending(d)
-	poll(ctx, boundsMax*bound, func() bool {
+	poll(ctx, limitsMax*limit, func() bool {
 		goesOn := look(waits)
-		d.Nodes = without(d.Nodes, c.members.with(d.Nodes, outside)...)
+		d.Nodes = sets.Filter(d.Nodes, func(node string) bool { return p.members.of(node) != outside })
 		waits = t.Pending(d)
 		return len(waits) == 0 || !goesOn || slices.ContainsFunc(waits, isOverdue)
 	})
 	return len(waits) == 0
 }
 
-// awaitService reports whether a leader of the group has served clients.
-func (c *Chain) awaitService(ctx context.Context, group []string, services ...pending.Lack) (served bool) {
-	limit := c.patience()
-	if c.hasQuorum(group) {
-		from := c.now()
-		defer func() { c.noteService(control.Interval{From: from, To: c.now()}, served) }()
+// probeAfter is longer than most elections, so a healthy store gets no probes.
+const probeAfter = time.Second
+
+// awaitService reports whether a leader among the nodes has served clients, and makes it the view's leader. Nodes that may be no majority
+// get only the time of a few elections.
+func (p *progress) awaitService(ctx context.Context, nodes group, services ...pending.Lack) (served bool) {
+	limit := p.patience()
+	if p.members.hasQuorum(nodes) {
+		from := p.journal.now()
+		defer func() {
+			p.journal.noteService(control.Interval{From: from, To: p.journal.now()}, served, p.members.commands)
+		}()
 	} else {
-		limit = min(limit, c.elections(4))
+		limit = min(limit, p.pace.elections(4))
 	}
 
 	began := time.Now()
-	isFailover := c.isPlainFailover(group)
+	isFailover := p.isPlainFailover(nodes)
 	var probes batch
 	var tracker pending.Tracker
-	findLeader := c.leaderFinder(group)
-	return c.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
-		leader := findLeader(ctx)
+	findLeader := p.leaderFinder(ctx, nodes)
+	return p.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
+		leader := findLeader()
 		if leader != "" && isFailover {
-			c.keepFailover(max(time.Since(began), statusMax))
+			p.pace.noteFailover(max(time.Since(began), statusMax))
 		}
-		if leader != "" && c.try(ctx, &tracker, leader, services) {
-			c.leader = leader
+		if leader != "" && p.try(ctx, &tracker, leader, services) {
+			p.view.leader = leader
 			return true
 		}
 
-		if c.requireRunning(ctx, group) && time.Since(began) > probeAfter && probes.ended() {
-			probes = c.probe(ctx, group)
+		if p.processes.requireRunning(ctx, nodes...) && time.Since(began) > probeAfter && probes.ended() {
+			probes = p.clients.probe(ctx, nodes...)
 		}
 		return true
 	})
 }
 
-// probeAfter is longer than most elections, so a healthy store gets no probes.
-const probeAfter = time.Second
+// isPlainFailover reports whether the nodes have lost their leader altogether, and nothing else disturbs them. Only then does the wait
+// measure an election.
+func (p *progress) isPlainFailover(nodes group) bool {
+	leader := p.view.leader
+	isLinked := func(node string) bool { return len(sets.Except(bothWays(leader, node), p.network.closed())) > 0 }
+	isGone := p.faults.nodesIn(Ended, Paused, Isolated).has(leader) || !slices.ContainsFunc(nodes, isLinked)
 
-// probe lets clients try each node, because the rule of progress demands only what was tried, and a status can be wrong.
-func (c *Chain) probe(ctx context.Context, group []string) (probes batch) {
-	for _, node := range group {
-		probes = slices.Concat(probes, c.write(ctx, node, 1), c.readLatest(ctx, node, 1))
-	}
-	return probes
+	isDisturbed := p.journal.plan.HasStorm() || p.faults.isImpaired() || len(p.faults.nodesIn(Mistimed, Blocked)) > 0
+	return isGone && !isDisturbed && !nodes.has(leader)
 }
 
-// try lets clients use the services of a node in their order, and reports whether all have worked.
-func (c *Chain) try(ctx context.Context, tracker *pending.Tracker, node string, services []pending.Lack) bool {
-	for _, service := range services {
-		try := pending.Try{Call: c.now()}
-		if service == pending.Write {
-			try.OK = c.serves(ctx, node)
-		} else {
-			read := c.readLatest(ctx, node, 1)
-			try.OK = c.awaitAnswers(ctx, read) || !read.sent()
+// leaderFinder returns a function that names the latest leader among the nodes, if they have one. An election needs messages, so while
+// there is no leader and the gate has passed nothing, the function saves most of its requests.
+func (p *progress) leaderFinder(ctx context.Context, nodes group) func() string {
+	var leader string
+	var asked time.Time
+	var passed int
+
+	return func() string {
+		if p.gate != nil {
+			before := passed
+			passed = p.gate.passedSoFar()
+			if leader == "" && passed == before && time.Since(asked) < statusMax {
+				return ""
+			}
 		}
-		try.Return = c.now()
+
+		asked = time.Now()
+		leader = operator.LatestLeader(p.observer.statuses(ctx, nodes...))
+		return leader
+	}
+}
+
+// try lets clients use the services of a node in the given order, and reports whether all have worked.
+func (p *progress) try(ctx context.Context, tracker *pending.Tracker, node string, services []pending.Lack) bool {
+	for _, service := range services {
+		try := pending.Try{Call: p.journal.now()}
+		if service == pending.Write {
+			try.OK = p.clients.serves(ctx, node)
+		} else {
+			read := p.clients.readLatest(ctx, node, 1)
+			try.OK = read.await(ctx) || !read.sent()
+		}
+		try.Return = p.journal.now()
 
 		tracker.Try(service, try)
 		if !try.OK {
@@ -177,25 +195,25 @@ func (c *Chain) try(ctx context.Context, tracker *pending.Tracker, node string, 
 	return true
 }
 
-// awaitFollowers reports whether the nodes have applied what the leader has now, as far as they tell. Clients read at a node that gives no
-// status, because only they can show that the node hangs, and not just its status.
-func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, bound time.Duration, givesUp func() bool) bool {
-	tracker := pending.Tracker{Goal: new(c.lastStatus(ctx, c.leader))}
-	demand := pending.Demand{Nodes: without(nodes, c.leader), Witnesses: c.members.witnesses}
+// awaitFollowers reports whether the nodes have applied what the leader has now, as far as their statuses tell. Clients read at a node that
+// gives no status, because only they can show that the node hangs, and not just its status endpoint.
+func (p *progress) awaitFollowers(ctx context.Context, nodes group, limit time.Duration, givesUp func() bool) bool {
+	tracker := pending.Tracker{Goal: new(p.observer.lastStatus(ctx, p.view.leader))}
+	demand := pending.Demand{Nodes: without(nodes, p.view.leader), Witnesses: p.members.witnesses}
 
 	var reads batch
-	return c.awaitDemand(ctx, &tracker, demand, bound, func(waits []pending.Wait) bool {
+	return p.awaitDemand(ctx, &tracker, demand, limit, func(waits []pending.Wait) bool {
 		asked := pending.Nodes(waits, pending.Status, pending.Entries)
-		seen := c.statuses(ctx, asked)
-		tracker.SampleAll(c.now(), seen, nil)
+		seen := p.observer.statuses(ctx, asked...)
+		tracker.SampleAll(p.journal.now(), seen, nil)
 		for _, node := range without(asked, slices.Collect(maps.Keys(seen))...) {
-			tracker.Sample(monitoring.Sample{At: c.now(), Node: node})
+			tracker.Sample(monitoring.Sample{At: p.journal.now(), Node: node})
 		}
 
 		long := sets.Filter(waits, func(w pending.Wait) bool { return w.To-w.From > pending.UnseenMax })
 		if reads.ended() {
 			for _, node := range pending.Nodes(long, pending.Status) {
-				reads = append(reads, c.readLatest(ctx, node, 1)...)
+				reads = append(reads, p.clients.readLatest(ctx, node, 1)...)
 			}
 		}
 		return !givesUp()

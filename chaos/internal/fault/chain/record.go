@@ -10,9 +10,11 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
-// Record is what a chain has done and seen. Its times are on the clock of the history.
+// Record is what a chain has done and seen. It is stored with the run, and the checks and reports read it. Only the journal writes it; the
+// methods in this file change nothing. Its times are on the clock of the history.
 type Record struct {
 	Rounds []Round `json:"rounds"`
 	// Election is the time that a majority needed for a new leader at the first plain failover.
@@ -21,20 +23,20 @@ type Record struct {
 	SnapshotEvery uint64 `json:"snapshot_every,omitempty"`
 	// NoSnapshots means that the status showed none after many writes.
 	NoSnapshots bool `json:"no_snapshots,omitempty"`
-	// Cautious means that a leader has refused a change although nothing but its short reign stood against it.
+	// Cautious means that a leader has refused a membership change, and the only possible reason was that it had just been elected.
 	Cautious bool `json:"cautious,omitempty"`
-	// SlowStatus is how long the statuses took during an election that the chain could therefore not steer.
+	// SlowStatus is how long status requests took, if they were too slow for the chain to steer an election.
 	SlowStatus time.Duration `json:"slow_status_ns,omitempty"`
 	// Broken means that the cluster did not recover after the heal of a round.
 	Broken bool `json:"broken,omitempty"`
-	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
-	// or changed the cluster, so that it may itself have kept the store from serving.
+	// Spans tell the liveness check who was connected. They are sorted, and don't overlap. Between them, the chain passed single messages
+	// or changed the cluster, so it may itself have kept the store from serving.
 	Spans []Span `json:"spans,omitempty"`
-	// Deadlocks are the stalls that a correct store may have. They are in order and apart.
+	// Deadlocks are the stalls that a correct store may have. They are sorted, and don't overlap.
 	Deadlocks []Deadlock `json:"deadlocks,omitempty"`
 }
 
-// Span is a time in which the chain left all nodes and links as they were.
+// Span is a period in which the chain required progress, and left all nodes and links as they were.
 type Span struct {
 	control.Interval
 	Voters   []string       `json:"voters"`
@@ -54,21 +56,23 @@ type Round struct {
 	To     time.Duration `json:"to_ns,omitempty"` // when its heal began
 	Reigns []Reign       `json:"reigns"`
 	Missed string        `json:"missed,omitempty"` // why the situation of the plan did not arise; empty if it did
-	// Met says for each item that was executed whether its condition came true.
+	// Met says for each item that was executed whether its condition came true. The schedule of a finding can require as much as the failed
+	// round had: in the line "needs chain 1 ++- crash", each sign stands for one item of the first fault's plan that must be executed. With +, its
+	// condition must come true, and with - it need not. The fault types after the signs must be verified.
 	Met []bool `json:"met,omitempty"`
 	// Began has the time of each of these items.
 	Began []time.Duration `json:"began_ns,omitempty"`
 	// Steps has the events outside of the reigns.
 	Steps []Event `json:"steps,omitempty"`
-	// Storms has the time of each row of timed steps.
+	// Storms has the time of each sequence of timed steps.
 	Storms []control.Interval `json:"storms,omitempty"`
 	// Openings has the situation in which each of them began.
 	Openings []Opening `json:"openings,omitempty"`
-	// Hit has, by the position of an action in a storm, the letter of the node that its role stood for.
+	// Hit has the letter of the node that a role such as leader stood for in a timed step, by the position of that step in the plan.
 	Hit map[int]Word `json:"hit,omitempty"`
 	// Answers has the result of each command that no fault could block.
 	Answers []Answer `json:"answers,omitempty"`
-	// Traces has one for each step that AwaitsDue, if its node has done the work or met the fault.
+	// Traces has one for each step that AwaitsDue, if its node has done the work or was hit by the fault.
 	Traces []Trace `json:"disk_traces,omitempty"`
 }
 
@@ -76,7 +80,7 @@ type Round struct {
 type Trace struct {
 	Item  int                   `json:"item"` // of the plan, from 0
 	Calls []containers.DiskCall `json:"calls"`
-	Hit   bool                  `json:"hit,omitempty"` // the fault has met the last call
+	Hit   bool                  `json:"hit,omitempty"` // the fault has hit the last call
 }
 
 // Opening is what a storm inherits from the actions before it. It calls the nodes by their letters, and lacks those without one.
@@ -129,7 +133,7 @@ func (r Round) Leaderless() (gaps []control.Interval) {
 	return gaps
 }
 
-// Reign is one execution of an item.
+// Reign is the record of one short-lived leader.
 type Reign struct {
 	Item     Item     `json:"item"`
 	Majority []string `json:"majority"`         // the nodes that could hear each other
@@ -139,13 +143,11 @@ type Reign struct {
 
 	From    time.Duration `json:"from_ns"`              // the majority is connected
 	Elected time.Duration `json:"elected_ns,omitempty"` // the lab sees the leader
-	To      time.Duration `json:"to_ns,omitempty"`      // the leader is cut off
+	To      time.Duration `json:"to_ns,omitempty"`      // the leader is isolated
 	Events  []Event       `json:"events,omitempty"`
-
-	delayed bool // the lab has held up the election
 }
 
-// Event is the evidence for a word. A late message belongs to the reign in which it arrives.
+// Event records that a word of the plan has taken place. A late message belongs to the reign in which it arrives.
 type Event struct {
 	At    time.Duration `json:"at_ns"`
 	What  Word          `json:"what"`
@@ -163,57 +165,6 @@ func (e Event) Subject(members []string) string {
 		return e.Node
 	}
 	return cmp.Or(e.Peer, e.Node)
-}
-
-// Removals are the events in which a leader is asked to remove a node.
-var Removals = Item{Remove, RemoveEarly, Shrink, Expel}
-
-var sentences = map[Word]string{
-	Vote:         "{peer}'s reply to a vote request reached {node} late",
-	Split:        "{node} and {peer} were candidates in the same term",
-	Rival:        "{node} asked {peer} for a second vote in the same term",
-	Narrow:       "{node} heard nothing from the leader",
-	Pile:         "{node} received {writes} while isolated",
-	Kill:         "{node} was killed",
-	Pause:        "{node} was paused",
-	Restart:      "{node} restarted",
-	Power:        "{node} lost power",
-	Tear:         "{node} lost power while writing {file}",
-	Rename:       "{node} was killed after renaming {file}",
-	Interrupt:    "{node} was killed while fsyncing {file}",
-	LateRequest:  "a request from {peer} reached {node} late",
-	LateSnapshot: "a large request from {peer} reached {node} late",
-	LateReply:    "a reply from {peer} reached {node} late",
-	StaleReply:   "{peer}'s reply from an earlier term reached {node}",
-	Remove:       "{node} was asked to remove {peer} while isolated",
-	RemoveEarly:  "{node} was asked to remove {peer} before its first message",
-	Shrink:       "{node} removed {peer}",
-	Read:         "a client read from the deposed leader {node}",
-
-	Cut:      "{node} was isolated",
-	Deaf:     "{node} could send, but not receive",
-	Mute:     "{node} could receive, but not send",
-	Link:     "{node} and {peer} could reach each other",
-	Fast:     "{node}'s clock ran fast",
-	Fail:     "{node} got a disk error",
-	Hang:     "{node}'s disk hung",
-	Lose:     "{node}'s pending messages were dropped",
-	Heal:     "the faults on {node} were healed",
-	Start:    "{node} started without data",
-	Write:    "{node} got {writes}",
-	Compact:  "{node} took a snapshot",
-	Snapshot: "{node} was asked for a snapshot",
-	Wait:     "{node}'s election timeout expired",
-	Transfer: "{node} was asked to transfer leadership to {peer}",
-	Add:      "{node} was asked to add {peer} as a voter",
-	Learner:  "{node} was asked to make {peer} a learner",
-	Expel:    "{node} was asked to remove {peer}",
-	Replace:  "{peer} replaced {node}",
-	Depend:   "{node} was needed for the majority",
-	Lead:     "{node} was the leader of a bare majority",
-	Calm:     "the earlier faults ended; {peer} were connected, and had to serve",
-	Injected: "the fault {fault} began",
-	Spared:   "{node} made no further disk call",
 }
 
 func (e Event) String() string {
@@ -251,7 +202,7 @@ func (r *Record) Evidence() (text string, reached bool) {
 		return "the scenario did not start", false
 	}
 
-	complete := slices.DeleteFunc(slices.Clone(r.Rounds), func(round Round) bool { return round.Missed != "" })
+	complete := sets.Filter(r.Rounds, func(round Round) bool { return round.Missed == "" })
 	if len(complete) == 0 {
 		return r.Rounds[len(r.Rounds)-1].Missed, false
 	}
@@ -293,7 +244,7 @@ func (r Round) outline() string {
 	return cmp.Or(strings.Join(parts, "; "), "the nodes served requests")
 }
 
-// outlineOfStorms only counts. The parts of the chain have each fault with its evidence.
+// outlineOfStorms only counts the actions, because package fault records each fault with its evidence.
 func (r Round) outlineOfStorms() string {
 	const namedMax = 5
 	var leftOut []string

@@ -17,8 +17,8 @@ const (
 	writesForSnapshot = 600
 	noSnapshot        = "no snapshot was seen in 600 writes; let the store take one every few hundred entries, and report `snapshot` in its status"
 
-	// snapshotBytesMin tells a snapshot from the requests before it, which have no entry of a client.
-	snapshotBytesMin = 1024
+	// requestMax is the time limit for requesting the snapshots of several nodes.
+	requestMax = 4 * time.Second
 )
 
 // LacksSnapshot reports whether the chain has waited in vain for a snapshot.
@@ -26,184 +26,128 @@ func (r Record) LacksSnapshot() bool {
 	return slices.ContainsFunc(r.Rounds, func(round Round) bool { return round.Missed == noSnapshot })
 }
 
-// requestSnapshots does nothing if the system takes none on request. Errors do not matter: the status or the disk shows each snapshot.
-func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
-	if !c.snapshotsOnRequest() {
+// snapshots makes nodes take snapshots: with the store's command if it has one, and otherwise with writes. It keeps what it learns about the
+// store in Record.SnapshotEvery and Record.NoSnapshots.
+type snapshots struct {
+	journal   *journal
+	view      *view
+	pace      *pace
+	clients   *clients
+	members   *members
+	processes *processes
+	observer  *observer
+	progress  *progress
+	commands  *commands
+}
+
+// request sends the snapshot command to the nodes, if the store has one. Errors don't matter: the status or the disk shows each snapshot.
+func (s *snapshots) request(ctx context.Context, nodes ...string) {
+	if !s.commands.takesSnapshots() {
 		return
 	}
 
-	sender := c.operator()
-	end := time.Now().Add(callMax)
+	sender := s.commands.operator()
+	end := time.Now().Add(requestMax)
 	for _, node := range nodes {
 		sender.TryMax = time.Until(end)
-		if sender.TryMax <= 0 { // a request at the deadline would race with it, and no seed would repeat the run
+		if sender.TryMax <= 0 { // a request at the deadline would race with it, and no seed would reproduce the run
 			return
 		}
 		_ = sender.Send(ctx, operator.Request{Name: operator.Snapshot, At: node})
 	}
 }
 
-// requireSnapshotCommand repeats the command at a node of a whole cluster if it has worked before, and does not now.
-func (c *Chain) requireSnapshotCommand(ctx context.Context, node string) {
-	if !c.snapshotsOnRequest() || !c.isWhole(ctx) {
+// requireCommand sends the snapshot command to a node of an intact cluster. If it fails although it has worked before, it is repeated.
+func (s *snapshots) requireCommand(ctx context.Context, node string) {
+	if !s.commands.takesSnapshots() || !s.commands.isIntact(ctx) {
 		return
 	}
 
-	sender := c.operator()
+	sender := s.commands.operator()
 	sender.TryMax = changeMax
 	request := operator.Request{Name: operator.Snapshot, At: node, Routine: true}
 	if sender.Try(ctx, request) != nil && sender.Owed(request) > 0 {
-		_ = sender.Insist(ctx, request) // the judge decides
+		_ = sender.Insist(ctx, request) // the checks read the result in the operator's log
 	}
 }
 
-func (c *Chain) snapshotsOnRequest() bool { return operator.TakesSnapshots(c.System) }
-
-// leadUntilSnapshot ends the chain if there is none, because further rounds would be as costly, and as useless.
-func (c *Chain) leadUntilSnapshot(ctx context.Context) {
-	r := c.reign()
-	switch {
-	case c.writeUntilSnapshot(ctx, r.Leader, r.Majority, never):
-	case c.record.NoSnapshots:
-		c.miss(noSnapshot)
-		c.stop()
-	default:
-		c.miss("%s accepted no more writes in term %d", r.Leader, r.Term)
-		c.keepStall(ctx)
-	}
-}
-
-func never() bool { return false }
-
-// writeUntilSnapshot reports whether a node has taken a new snapshot. If the chain knows when that is due, it sends no write beyond it,
-// so that the log ends at the snapshot.
-func (c *Chain) writeUntilSnapshot(ctx context.Context, node string, group []string, givesUp func() bool) bool {
-	before := c.status(ctx, node)
-	atLeader := c.status(ctx, c.leader).Snapshot
+// writeUntilTaken reports whether a node, which is one of the connected ones, has taken a new snapshot. If the chain knows when that is due,
+// it sends no write beyond it, so that the log ends at the snapshot.
+func (s *snapshots) writeUntilTaken(ctx context.Context, node string, connected group, givesUp func() bool) bool {
+	j := s.journal
+	before := s.observer.status(ctx, node)
+	atLeader := s.leaderStatus(ctx).Snapshot
 	now := before
 	for written := 0; now.Snapshot <= before.Snapshot; {
-		if c.record.NoSnapshots || written >= writesForSnapshot {
-			c.record.NoSnapshots = c.status(ctx, c.leader).Snapshot <= atLeader
+		if j.NoSnapshots || written >= writesForSnapshot {
+			j.NoSnapshots = s.leaderStatus(ctx).Snapshot <= atLeader
 			return false
 		}
 
 		count := writesBeyondKept
-		if left, known := c.untilSnapshot(ctx, now); known && left > -writesAtOnce {
+		if left, known := s.entriesLeft(ctx, now); known && left > -writesAtOnce {
 			count = min(count, max(1, left))
 		}
-		if givesUp() || c.members.of(node) == outside || !c.changeAll(ctx, c.leader, count) {
+		if givesUp() || s.members.of(node) == outside || !s.clients.change(ctx, s.view.leader, count).await(ctx) {
 			return false
 		}
 		written += count
 
-		if count < writesBeyondKept || c.snapshotsOnRequest() {
-			c.awaitFollowers(ctx, sets.Filter(group, c.members.isListed), c.elections(1), givesUp)
-			c.requestSnapshots(ctx, group)
+		if count < writesBeyondKept || s.commands.takesSnapshots() {
+			s.progress.awaitFollowers(ctx, sets.Filter(connected, s.members.isListed), s.pace.elections(1), givesUp)
+			s.request(ctx, connected...)
 		}
-		now = c.status(ctx, node)
+		now = s.observer.status(ctx, node)
 	}
 
-	if every := now.Snapshot - before.Snapshot; !c.snapshotsOnRequest() {
-		c.record.SnapshotEvery = min(every, cmp.Or(c.record.SnapshotEvery, every))
+	if every := now.Snapshot - before.Snapshot; !s.commands.takesSnapshots() {
+		j.SnapshotEvery = min(every, cmp.Or(j.SnapshotEvery, every))
 	}
 	return true
 }
 
-// untilSnapshot returns how many entries the leader must still commit until a node takes a snapshot by itself.
-func (c *Chain) untilSnapshot(ctx context.Context, node harness.Status) (entries int, known bool) {
-	if c.record.SnapshotEvery == 0 {
-		return 0, false
-	}
-	index := progress(c.status(ctx, c.leader))
-	return int(node.Snapshot+c.record.SnapshotEvery) - int(index), index > 0
+func (s *snapshots) leaderStatus(ctx context.Context) harness.Status {
+	return s.observer.status(ctx, s.view.leader)
 }
 
-// fill writes until the next snapshot is due after a few more entries. It learns from the node how often they come.
-func (c *Chain) fill(ctx context.Context, node string) {
-	if c.snapshotsOnRequest() {
+// entriesLeft returns how many entries the leader must still commit until a node takes a snapshot by itself.
+func (s *snapshots) entriesLeft(ctx context.Context, node harness.Status) (entries int, known bool) {
+	if s.journal.SnapshotEvery == 0 {
+		return 0, false
+	}
+	index := committed(s.leaderStatus(ctx))
+	return int(node.Snapshot+s.journal.SnapshotEvery) - int(index), index > 0
+}
+
+// fill is the step that writes until the next snapshot is only a few entries away. It learns from the node how often snapshots come.
+func (s *snapshots) fill(ctx context.Context, node string) {
+	if s.commands.takesSnapshots() {
 		return
 	}
-	if c.record.SnapshotEvery == 0 {
-		c.compact(ctx, node)
+	if s.journal.SnapshotEvery == 0 {
+		s.compact(ctx, node)
 	}
 
 	left := writesForSnapshot
-	for _, other := range sets.Intersect(c.healthy(ctx), c.voters()) { // any of them may be the next leader
-		own, known := c.untilSnapshot(ctx, c.status(ctx, other))
+	for _, other := range s.processes.healthy(ctx).among(s.members.voters()) { // any of them may be the next leader
+		own, known := s.entriesLeft(ctx, s.observer.status(ctx, other))
 		if !known {
-			c.miss("the status did not show when the next snapshot was due")
+			s.journal.miss("the status did not show when the next snapshot was due")
 		}
 		left = min(left, own)
 	}
-	c.writeAll(ctx, c.leader, max(0, left-2*writesAtOnce))
+	s.clients.write(ctx, s.view.leader, left-2*writesAtOnce).await(ctx)
 }
 
 // compact is the step that makes a node take a snapshot.
-func (c *Chain) compact(ctx context.Context, node string) {
-	c.requireSnapshotCommand(ctx, node)
+func (s *snapshots) compact(ctx context.Context, node string) {
+	s.requireCommand(ctx, node)
 	switch {
-	case c.writeUntilSnapshot(ctx, node, c.healthy(ctx), never):
-		c.note(Event{What: Compact, Node: node})
-	case c.record.NoSnapshots:
-		c.miss(noSnapshot)
+	case s.writeUntilTaken(ctx, node, s.processes.healthy(ctx), never):
+		s.journal.noteAt(Compact, node)
+	case s.journal.NoSnapshots:
+		s.journal.miss(noSnapshot)
 	default:
-		c.miss("%s took no snapshot, or %s accepted no more writes", node, c.leader)
-	}
-}
-
-// awaitSnapshotRequest passes messages until the leader sends something large to a shared node that is behind its snapshot. This message
-// then becomes late, or its receiver is killed while it stores it.
-func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
-	r := c.reign()
-	seen := c.statuses(ctx, r.Majority)
-	snapshot := seen[r.Leader].Snapshot
-	behind := slices.IndexFunc(r.Shared, func(node string) bool { return max(progress(seen[node]), seen[node].Snapshot) < snapshot })
-	if behind < 0 {
-		c.miss("no follower was behind %s's snapshot", r.Leader)
-		return
-	}
-
-	follower := r.Shared[behind]
-	var large []message
-	sent := await(ctx, c.elections(2), func() bool {
-		large = ofRaft(c.gate.waiting(between([]string{r.Leader}, []string{follower})))
-		large = slices.DeleteFunc(large, func(m message) bool { return m.size < snapshotBytesMin })
-		if len(large) == 0 {
-			c.pass(ctx, within(r.Majority))
-		}
-		return len(large) > 0
-	})
-	if !sent {
-		c.miss("%s sent nothing as large as a snapshot to %s", r.Leader, follower)
-		return
-	}
-
-	c.installs[follower] = snapshot
-	if r.Item.Has(LateSnapshot) {
-		c.delay(LateSnapshot, large)
-		return
-	}
-
-	// To replace two files, a store syncs each of them and its folder.
-	c.stopShared(ctx, Order{Step: Step{Does: Interrupt}, Call: 1 + c.Random.IntN(3)}, func() {})
-	c.start(ctx, r.Shared)
-}
-
-// noteInstall takes the large message for a snapshot as soon as its receiver shows one that a leader has shown. Many leaders keep old
-// entries, and send these instead.
-func (c *Chain) noteInstall(node string, status harness.Status) {
-	if status.Role == "leader" && c.installs[node] == 0 && !slices.Contains(c.offered, status.Snapshot) {
-		c.offered = append(c.offered, status.Snapshot)
-	}
-	if status.Snapshot >= c.installs[node] && slices.Contains(c.offered, status.Snapshot) {
-		delete(c.installs, node)
-	}
-}
-
-func (c *Chain) requireInstalls() {
-	for _, node := range c.Nodes {
-		if c.installs[node] > 0 {
-			c.miss("%s caught up without the leader's snapshot; configure the store to keep fewer entries behind its snapshot", node)
-		}
+		s.journal.miss("%s took no snapshot, or %s accepted no more writes", node, s.view.leader)
 	}
 }

@@ -7,184 +7,147 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault/operator"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
-// storm executes a row of timed steps. It waits for nothing that the store does, and demands no progress.
-// Only the goroutine of the chain uses it.
+// storm executes a sequence of timed steps. They wait for nothing that the store does, so they overlap, and no progress is required.
+// A step that is impossible at its time is left out: its node is dead or has a conflicting fault, or it would remove the last voter.
+// That doesn't make the round inconclusive, which counts if one of its faults is verified.
 type storm struct {
-	*Chain
-	random     *rand.Rand
-	began, end time.Duration // on the clock of the history; postpone moves them
-
-	agenda []appointment // the earliest first
-	jobs   []*job
+	// The state of the current storm.
+	random *rand.Rand
+	agenda *agenda
+	jobs   jobs
+	load   *stormLoad
 	armed  map[string]context.CancelFunc // by node: ends the wait of its latest fault for a disk call
-	open   batch                         // the operations without an answer
+
+	isLocal   func(Step) bool // see Config.IsLocal
+	journal   *journal
+	view      *view
+	clients   *clients
+	faults    *faults
+	network   *network
+	members   *members
+	processes *processes
+	observer  *observer
+	commands  *commands
+	resizer   *resizer
 }
 
-type appointment struct {
-	at time.Duration
-	do func()
-	// isSteady marks an operation of the load for all nodes, which is never postponed.
-	isSteady bool
-}
+// run returns when the last step has ended. The faults without a duration stay in force.
+func (s *storm) run(ctx context.Context, timed []Step, seed uint64) {
+	j := s.journal
+	j.round.Openings = append(j.round.Openings, s.opening())
 
-// runStorm returns when the last step has ended. The faults without a length stay in force.
-func (c *Chain) runStorm(ctx context.Context, steps []Step) {
-	c.leaveReigns(ctx)
-	c.round().Openings = append(c.round().Openings, c.opening())
+	began := j.now()
+	s.random = rand.New(rand.NewPCG(seed, 0))
+	s.agenda = &agenda{began: began}
+	s.armed = map[string]context.CancelFunc{}
+	s.load = &stormLoad{nil, s.random, s.agenda, j, s.view, s.clients, s.faults, s.processes, s.observer}
 
-	began := c.now()
-	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: began, armed: map[string]context.CancelFunc{}}
-	for _, step := range steps {
-		s.end = max(s.end, s.began+step.Begins+step.Lasts)
-		s.at(s.began+step.Begins, func() {
-			c.beginItem()
-			s.setMet(s.item(), s.begin(ctx, step))
+	for _, step := range timed {
+		s.agenda.atStartOf(step, func() {
+			item := j.beginItem()
+			j.round.Met[item] = s.begin(ctx, step)
 		})
 	}
 	s.watch(ctx)
 
-	for ctx.Err() == nil && (len(s.agenda) > 0 || len(s.jobs) > 0) {
-		s.collectJobs()
+	for ctx.Err() == nil && (len(s.agenda.appointments) > 0 || len(s.jobs.running) > 0) {
+		s.jobs.collect()
 		s.keepAppointments(ctx)
-		s.readBack(ctx)
+		s.load.readBack(ctx)
 		sleep.For(ctx, tick)
 	}
 
-	s.awaitJobs()
-	if c.clients.dismissed {
-		c.directClients(ctx)
+	s.jobs.await()
+	if s.clients.dismissed {
+		s.clients.direct(ctx)
 	}
-	c.round().Storms = append(c.round().Storms, control.Interval{From: began, To: c.now()})
+	j.round.Storms = append(j.round.Storms, control.Interval{From: began, To: j.now()})
 }
 
-func (c *Chain) opening() (o Opening) {
+// opening describes the situation in which the storm begins.
+func (s *storm) opening() Opening {
+	isCutOff := func(letter Word) bool {
+		return slices.Contains(s.network.cuts, cut{word: Cut, node: s.view.named[letter]})
+	}
+	o := Opening{CutOff: sets.Filter(letters, isCutOff)}
 	for _, letter := range letters {
-		node, isNamed := c.named[letter]
-		if isNamed && node == c.leader {
+		if node, isNamed := s.view.named[letter]; isNamed && node == s.view.leader {
 			o.Leader = letter
-		}
-		if slices.Contains(c.cuts, cut{word: Cut, node: node}) {
-			o.CutOff = append(o.CutOff, letter)
 		}
 	}
 	return o
 }
 
-func (s *storm) at(at time.Duration, do func()) { s.enter(appointment{at: at, do: do}) }
-
-func (s *storm) enter(a appointment) {
-	place := len(s.agenda)
-	for place > 0 && s.agenda[place-1].at > a.at {
-		place--
-	}
-	s.agenda = slices.Insert(s.agenda, place, a)
-}
-
-// atEndOf does nothing for a step without a length.
-func (s *storm) atEndOf(step Step, do func()) {
-	if step.Lasts > 0 {
-		s.at(s.endOf(step), do)
-	}
-}
-
-func (s *storm) endOf(step Step) time.Duration {
-	if step.Lasts == 0 {
-		return s.end
-	}
-	return s.began + step.Begins + step.Lasts
-}
-
+// keepAppointments does all that is due.
 func (s *storm) keepAppointments(ctx context.Context) {
-	for now := s.now(); ctx.Err() == nil && len(s.agenda) > 0 && s.agenda[0].at <= now; {
-		next := s.agenda[0]
-		s.agenda = s.agenda[1:]
+	for now := s.journal.now(); ctx.Err() == nil; {
+		next := s.agenda.take(now, false)
+		if next.do == nil {
+			return
+		}
+
 		next.do()
-		if s.Cluster.Backend() != "virtual" && !next.isSteady {
+		if s.processes.cluster.Backend() != "virtual" && !next.isSteady {
 			s.waitForLab(ctx, next.at)
-			now = s.now()
+			now = s.journal.now()
 		}
 	}
 }
 
-// item returns the position of the latest step in the plan.
-func (s *storm) item() int { return len(s.round().Met) - 1 }
+// waitForLab stops the storm's clock from the time at which an appointment was due until its jobs are done. Only the steady load goes on.
+// In real time, the lab can need seconds to inject or heal a fault. Without this wait, a storm would be over before its first faults are in
+// force, and the lab agent would start in a container that another fault is killing.
+func (s *storm) waitForLab(ctx context.Context, due time.Duration) {
+	for {
+		now := s.journal.now()
+		s.agenda.postpone(now - due)
+		due = now
+		if !s.jobs.collect() || ctx.Err() != nil {
+			return
+		}
 
-// setMet is no miss of the round: in each storm, some steps find their node dead or busy.
-func (s *storm) setMet(item int, happened bool) { s.round().Met[item] = happened }
+		if next := s.agenda.take(now, true); next.do != nil {
+			next.do()
+		}
+		s.load.readBack(ctx)
+		sleep.For(ctx, tick)
+	}
+}
 
-// watch follows the leader, and notices a node that ends by itself. It reads the monitor, because a request for a status can block.
+// watch follows the leader throughout the storm, and notices a node that exits by itself.
 func (s *storm) watch(ctx context.Context) {
-	if s.Monitor != nil {
-		last := s.Monitor.Observed().Last
-		for _, node := range s.Nodes {
-			if status := last[node].Status; status != nil {
-				s.noteStatus(node, *status)
-			}
-		}
-	}
-	s.leader = cmp.Or(operator.LatestLeader(s.claims()), s.leader)
-	s.requireRunning(ctx, s.idle(s.Nodes))
-
-	if next := s.now() + s.arrival(); next < s.end {
-		s.at(next, func() { s.watch(ctx) })
-	}
+	s.observer.followMonitor()
+	s.processes.requireRunning(ctx, s.view.except(s.jobs.busy()...)...)
+	s.agenda.beforeEnd(s.journal.now()+s.network.arrival(), func() { s.watch(ctx) })
 }
 
-// claims returns the last statuses of the nodes that live, and have called themselves leader.
-func (s *storm) claims() statuses {
-	claims := statuses{}
-	for _, node := range without(s.Nodes, s.killed()...) {
-		if s.latest[node].Role == "leader" {
-			claims[node] = s.latest[node]
-		}
-	}
-	return claims
-}
-
-// nodesOf is like Chain.resolve, but asks no node.
-func (s *storm) nodesOf(ctx context.Context, name Word) []string {
-	node := s.named[name]
-	switch name {
-	case AllNodes:
-		return s.Nodes
-	case Followers:
-		return without(s.Nodes, s.leader)
-	case TheLeader:
-		node = s.leader
-	case AFollower:
-		node = s.followerOf(ctx, s.leader)
-	}
-	return sets.Intersect(s.Nodes, []string{node})
-}
-
-// begin reports whether the step was possible.
+// begin starts a step, and reports whether it was possible.
 func (s *storm) begin(ctx context.Context, step Step) bool {
 	if step.Does == Start {
-		return s.named[TheNewNode] == "" && s.startEmpty(ctx)
+		return s.view.newNode() == "" && s.resizer.startEmpty(ctx)
 	}
 
-	nodes := s.nodesOf(ctx, step.Node)
+	nodes := s.processes.nodesOf(ctx, step.Node)
 	if len(nodes) == 0 {
 		return false
 	}
 
 	s.noteHit(step.Node, nodes[0])
 	if step.Node == TheLeader && !(Item{Load, Write, Read, Compact}).Has(step.Does) {
-		s.named[TheFormer] = s.leader
+		s.view.named[TheFormer] = s.view.leader
 	}
 
 	switch step.Does {
 	case Load:
-		s.beginLoad(ctx, step)
+		s.load.begin(ctx, step)
 		return true
 	case Write, Read:
-		return s.burst(ctx, step, nodes)
+		return s.load.burst(ctx, step, nodes...)
 	case Compact:
 		return s.askForSnapshot(ctx, nodes[0])
 	case Add, Learner, Remove, Transfer:
@@ -193,31 +156,32 @@ func (s *storm) begin(ctx context.Context, step Step) bool {
 	case Cut, Deaf, Mute:
 		return s.beginCut(ctx, step, nodes[0])
 	case Link:
-		return s.openLink(ctx, nodes[0], s.counterpart(ctx, step))
+		return s.network.openLink(ctx, nodes[0], s.peerOf(ctx, step))
 	case Lose:
-		return s.loseWaiting(ctx, nodes)
+		return s.network.drop(ctx, nodes)
 	case Throttle:
-		s.simulated.LimitBuffers(smallBuffer)
-		s.atEndOf(step, func() { s.simulated.LimitBuffers(0) })
+		s.network.throttle(smallBuffer)
+		s.agenda.atEndOf(step, func() { s.network.throttle(0) })
 		return true
 	}
 	return s.beginFault(ctx, step, nodes)
 }
 
-// noteHit keeps which node a role has stood for, if that has a letter.
+// noteHit records the letter of the node that a role has stood for in the current step.
 func (s *storm) noteHit(role Word, node string) {
-	i := slices.IndexFunc(letters, func(letter Word) bool { return s.named[letter] == node })
-	if i < 0 || !(Item{TheLeader, TheFormer, AFollower}).Has(role) {
+	letter := s.view.letterOf(node)
+	if letter == "" || !(Item{TheLeader, TheFormer, AFollower}).Has(role) {
 		return
 	}
 
-	if s.round().Hit == nil {
-		s.round().Hit = map[int]Word{}
+	round := s.journal.round
+	if round.Hit == nil {
+		round.Hit = map[int]Word{}
 	}
-	s.round().Hit[s.item()] = letters[i]
+	round.Hit[s.journal.item()] = letter
 }
 
-// counterpart returns the node after the @ of a step, or else the leader. It is empty if the cluster has no such node.
-func (s *storm) counterpart(ctx context.Context, step Step) string {
-	return cmp.Or(s.nodesOf(ctx, cmp.Or(step.At, TheLeader))...)
+// peerOf returns the node after the @ of a step, or else the leader. It is empty if the cluster has no such node.
+func (s *storm) peerOf(ctx context.Context, step Step) string {
+	return cmp.Or(s.processes.nodesOf(ctx, step.peer())...)
 }

@@ -2,59 +2,56 @@ package chain
 
 import (
 	"context"
-	"slices"
 
 	"raftlab/internal/sleep"
 )
 
-// This file sends the commands of a storm. None waits for its answer.
+// This file sends the commands of a storm. None waits for its answer, and none changes the storm's own state.
 
-// isSensible is false for a change that could only put its node in doubt.
-func (s *storm) isSensible(step Step, at, node string) bool {
-	_, leads := s.claims()[at]
-
-	switch {
-	case step.Does == Transfer:
-		return node != at
-	case !leads && step.At == "":
-		return false
-	case step.Does == Add:
-		return s.members.of(node) != voter
-	}
-	return true
-}
-
+// giveCommand starts add, learner, remove or transfer, and reports whether that was possible.
 func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
-	at := s.counterpart(ctx, step)
-	if at == "" || slices.Contains(s.killed(), at) || !s.isSensible(step, at, node) || !s.isSafe(step.Does, node) {
+	at := s.peerOf(ctx, step)
+	if at == "" || s.faults.killed().has(at) || !s.isSensible(step, at, node) || !s.members.isSafe(step.Does, node) {
 		return false
 	}
 
-	mayHaveLeft := step.Does != Remove && step.Does != Transfer && len(hitting(s.local(), []string{node})) == 0
-	if mayHaveLeft && !s.isBusy(node) {
-		s.revive(ctx, node)
+	// A node that is to join may have exited after its removal.
+	joins := step.Does == Add || step.Does == Learner
+	if joins && len(s.faults.localAt(node)) == 0 && !s.jobs.busy().has(node) {
+		s.processes.revive(ctx, node)
 	}
 
-	needsBothNodes := s.needsBothNodes(step.Does, node)
-	cmd := s.announce(s.noteCommand(step.Does, at, node), node)
+	needsBothNodes := s.members.needsBothNodes(step.Does, node)
+	cmd := s.commands.announce(s.commands.note(step.Does, at, node), node)
 	cmd.needsBothNodes = needsBothNodes
-	s.launch(ctx, cmd)
+	s.commands.launch(ctx, cmd)
 	sleep.For(ctx, apart)
 	return true
 }
 
-// askForSnapshot gives writes to a store that takes its snapshots only by itself.
-func (s *storm) askForSnapshot(ctx context.Context, node string) bool {
-	if !s.snapshotsOnRequest() {
-		return s.burst(ctx, Step{Does: Write, Timing: Timing{Count: writesBeyondKept}}, []string{s.leader})
+// isSensible is false for a command that cannot achieve anything, but would still put its node in doubt.
+func (s *storm) isSensible(step Step, at, node string) bool {
+	switch {
+	case step.Does == Transfer:
+		return node != at
+	case step.At == "" && !s.observer.claimsToLead(at):
+		return false
 	}
-	if slices.Contains(s.killed(), node) {
+	return step.Does != Add || s.members.of(node) != voter
+}
+
+// askForSnapshot is the step compact. A store without a snapshot command gets writes instead.
+func (s *storm) askForSnapshot(ctx context.Context, node string) bool {
+	if !s.commands.takesSnapshots() {
+		return s.load.burst(ctx, Step{Does: Write, Count: writesBeyondKept}, s.view.leader)
+	}
+	if s.faults.killed().has(node) {
 		return false
 	}
 
 	event := Event{What: Snapshot, Node: node}
-	s.note(event)
-	s.launch(ctx, s.announce(event, ""))
+	s.journal.note(event)
+	s.commands.launch(ctx, s.commands.announce(event, ""))
 	sleep.For(ctx, apart)
 	return true
 }

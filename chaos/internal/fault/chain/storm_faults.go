@@ -10,65 +10,13 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file begins and ends the faults of a storm. Either can take seconds, as a clean stop does, so each has a goroutine.
+// This file begins and ends the faults of a storm. Each injection and heal is a job, except those of cuts. Of the storm's own state, it
+// changes the jobs, the agenda and `armed`.
 
-// job is an injection or a heal in progress.
-type job struct {
-	occupies []string // no other job may touch the processes, disks or clocks of these nodes meanwhile
-	done     chan struct{}
-	then     func() // for the goroutine of the chain
-}
-
-// apart is longer than the pause of bubble.Apart, so that a new goroutine acts before the next step, and a seed repeats the run.
-const apart = 150*time.Microsecond + 13
-
-func (s *storm) startJob(occupies []string, work, then func()) {
-	j := &job{occupies: occupies, done: make(chan struct{}), then: then}
-	s.jobs = append(s.jobs, j)
-	go func() {
-		defer close(j.done)
-		work()
-	}()
-	time.Sleep(apart)
-}
-
-func (s *storm) collectJobs() {
-	s.jobs = sets.Filter(s.jobs, func(j *job) bool {
-		select {
-		case <-j.done:
-			j.then()
-			return false
-		default:
-			return true
-		}
-	})
-}
-
-// awaitJobs follows an interrupt, because Heal must know each fault.
-func (s *storm) awaitJobs() {
-	for len(s.jobs) > 0 {
-		time.Sleep(tick)
-		s.collectJobs()
-	}
-}
-
-func (s *storm) isBusy(node string) bool {
-	return slices.ContainsFunc(s.jobs, func(j *job) bool { return slices.Contains(j.occupies, node) })
-}
-
-func (s *storm) idle(nodes []string) []string {
-	return sets.Filter(nodes, func(node string) bool { return !s.isBusy(node) })
-}
-
-// local returns the faults in force at processes, disks and clocks.
-func (s *storm) local() []*Injection {
-	return sets.Filter(s.inForce, func(f *Injection) bool { return f.Bars != nil })
-}
-
-// beginFault leaves out the nodes that cannot have the fault now.
-func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool {
-	var occupies []string
-	if s.IsLocal(step) {
+// beginFault injects a fault at those of the nodes that can have it now, and enters its heal in the agenda.
+func (s *storm) beginFault(ctx context.Context, step Step, nodes group) bool {
+	var occupies group
+	if s.isLocal(step) {
 		nodes = s.freeFor(ctx, step, nodes)
 		occupies = nodes
 	}
@@ -76,50 +24,49 @@ func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool 
 		return false
 	}
 
-	o := s.complete(Order{Step: step, Nodes: nodes, Seed: s.random.Uint64()})
+	o := s.faults.prepare(Order{Step: step, Nodes: nodes, Seed: s.random.Uint64()})
 	if step.AtDisk() {
-		limit := s.endOf(step) - s.now()
+		limit := s.agenda.endOf(step) - s.journal.now()
 		waiting, disarm := context.WithCancel(ctx)
 		s.armed[nodes[0]] = disarm
-		o.Meanwhile = func(struck func() bool) { await(waiting, limit, struck) }
+		o.Meanwhile = func(hit func() bool) { await(waiting, limit, hit) }
 	}
 
-	s.noteOpenLinks()
-	item := s.item()
+	item := s.journal.item()
 	var begun []*Injection
 	var err error
-	s.startJob(occupies, func() { begun, err = s.Inject(ctx, o) }, func() {
+	s.jobs.start(occupies, func() { begun, err = s.faults.inject(ctx, o) }, func() {
 		begun = sets.Filter(begun, func(f *Injection) bool { return len(f.Nodes) > 0 }) // a disk call may not have come
-		s.inForce = append(s.inForce, begun...)
-		s.setMet(item, len(begun) > 0)
-		s.fail(err)
+		s.faults.add(begun, err)
+		s.journal.round.Met[item] = len(begun) > 0
 
 		for _, f := range begun {
 			s.noteFault(step, f)
-			if f.State == Ended { // the next process does not lead
-				delete(s.latest, f.Nodes[0])
+			if f.State == Ended { // its last status may claim a leadership that the next process doesn't have
+				s.observer.forget(f.Nodes[0])
 			}
-			s.atEndOf(step, func() { s.endFault(ctx, f) })
+			s.agenda.atEndOf(step, func() { s.endFault(ctx, f) })
 		}
 	})
 	return true
 }
 
-func (s *storm) freeFor(ctx context.Context, step Step, nodes []string) []string {
+// freeFor returns those of the nodes that are running, not busy, and without a fault that cannot be combined with the step's.
+func (s *storm) freeFor(ctx context.Context, step Step, nodes group) group {
 	if (step.Does == Kill || step.Does == Power) && !step.AtDisk() {
 		s.disarm(nodes)
 	}
-	nodes = s.idle(nodes)
-	s.requireRunning(ctx, nodes)
+	nodes = without(nodes, s.jobs.busy()...)
+	s.processes.requireRunning(ctx, nodes...)
 
-	return sets.Filter(without(nodes, s.killed()...), func(node string) bool {
-		isBarred := slices.ContainsFunc(hitting(s.local(), []string{node}), func(f *Injection) bool { return f.Bars(step) })
-		return !isBarred && !s.ended(ctx, node)
+	return sets.Filter(without(nodes, s.faults.killed()...), func(node string) bool {
+		isBarred := slices.ContainsFunc(s.faults.localAt(node), func(f *Injection) bool { return f.Bars(step) })
+		return !isBarred && !s.processes.hasExited(ctx, node)
 	})
 }
 
-// disarm gives up the faults that still wait for a disk call of these nodes.
-func (s *storm) disarm(nodes []string) {
+// disarm gives up the faults that are still waiting for a disk call of these nodes.
+func (s *storm) disarm(nodes group) {
 	for _, node := range nodes {
 		if giveUp, isArmed := s.armed[node]; isArmed {
 			giveUp()
@@ -127,7 +74,7 @@ func (s *storm) disarm(nodes []string) {
 			time.Sleep(apart)
 		}
 	}
-	s.collectJobs()
+	s.jobs.collect()
 }
 
 func (s *storm) noteFault(step Step, f *Injection) {
@@ -136,66 +83,60 @@ func (s *storm) noteFault(step Step, f *Injection) {
 		e.What = Injected
 		e.Fault = f.Name
 	}
-	s.note(e)
+	s.journal.note(e)
 }
 
-// endFault heals the faults of a dead process together, when the fault ends that has killed it. Otherwise, each would start the node.
+// endFault heals a fault whose time is over. The faults of a dead process wait for the heal of the one that killed it, because otherwise
+// each would restart the node.
 func (s *storm) endFault(ctx context.Context, f *Injection) {
+	retry := func() { s.endFault(ctx, f) }
+
 	switch {
-	case !slices.Contains(s.inForce, f):
-	case f.Bars == nil:
+	case !slices.Contains(s.faults.inForce, f):
+	case f.Bars == nil: // it isn't local
 		s.startHeal(ctx, nil, f)
-	case s.isBusy(f.Nodes[0]):
-		s.at(s.now()+tick, func() { s.endFault(ctx, f) })
+	case s.jobs.busy().has(f.Nodes[0]):
+		s.agenda.at(s.journal.now()+tick, retry)
 	case f.State == Ended:
-		ofProcess := sets.Filter(hitting(s.local(), f.Nodes), func(other *Injection) bool { return !other.Outlasts })
+		ofProcess := sets.Filter(s.faults.localAt(f.Nodes...), func(other *Injection) bool { return !other.Outlasts })
 		s.startHeal(ctx, f.Nodes, ofProcess...)
-	case f.Word == Fail: // its disk works again, and a heal would keep further faults away while it waits for an exit
-		if next := s.now() + asking; next < s.end {
-			s.at(next, func() { s.endFault(ctx, f) })
-		}
-	case f.Outlasts, !slices.Contains(s.killed(), f.Nodes[0]):
+	case f.Word == Fail: // the disk already works again, and a heal would keep the node busy while it waits for an exit
+		s.agenda.beforeEnd(s.journal.now()+asking, retry)
+	case f.Outlasts, !s.faults.killed().has(f.Nodes[0]):
 		s.startHeal(ctx, f.Nodes, f)
 	}
 }
 
-// startHeal is like Chain.end.
-func (s *storm) startHeal(ctx context.Context, occupies []string, faults ...*Injection) {
+// startHeal heals faults in a job, the latest first.
+func (s *storm) startHeal(ctx context.Context, occupies group, some ...*Injection) {
 	var err error
 	heal := func() {
-		for _, f := range slices.Backward(faults) {
+		for _, f := range slices.Backward(some) {
 			err = errors.Join(err, f.Heal(ctx))
 		}
 	}
-
-	s.startJob(occupies, heal, func() {
-		s.fail(err)
-		if err == nil {
-			s.retire(faults...)
-		}
-	})
+	s.jobs.start(occupies, heal, func() { s.faults.retire(err, some...) })
 }
 
+// beginCut isolates a node. In a storm, cut:b@c cuts just the link between these two nodes, and so do deaf and mute.
 func (s *storm) beginCut(ctx context.Context, step Step, node string) bool {
 	added := cut{word: step.Does, node: node}
 	if step.At != "" {
-		added.peer = s.counterpart(ctx, step)
+		added.peer = s.peerOf(ctx, step)
 		if added.peer == "" || added.peer == node {
 			return false
 		}
 	}
-	if slices.Contains(s.cuts, added) {
+	if slices.Contains(s.network.cuts, added) {
 		return false
 	}
 
-	s.linked = slices.DeleteFunc(s.linked, touching(node))
-	s.cuts = append(s.cuts, added)
-	s.applyCuts(ctx)
-	s.note(Event{What: step.Does, Node: node, Peer: added.peer})
+	s.network.addCut(added)
+	s.network.applyCuts(ctx)
+	s.journal.note(Event{What: step.Does, Node: node, Peer: added.peer})
 
-	s.atEndOf(step, func() {
-		s.cuts = slices.DeleteFunc(s.cuts, func(other cut) bool { return other == added })
-		s.applyCuts(ctx)
+	s.agenda.atEndOf(step, func() {
+		s.network.removeCuts(ctx, func(other cut) bool { return other == added })
 		sleep.For(ctx, apart)
 	})
 	return true

@@ -47,7 +47,7 @@ func TestAPlanShrinksByEachOfItsSteps(t *testing.T) {
 func TestANodeThatNeverAnsweredIsInNoState(t *testing.T) {
 	leader := harness.Status{Role: "leader", Term: 3, Applied: 50, Snapshot: 40}
 	for _, state := range []Word{Behind, FarBehind, OlderTerm} {
-		if isInState(state, harness.Status{}, leader) || !isInState(state, harness.Status{Role: "follower"}, leader) {
+		if holds(state, harness.Status{}, leader) || !holds(state, harness.Status{Role: "follower"}, leader) {
 			t.Errorf("%s must hold only for the node that has answered", state)
 		}
 	}

@@ -11,9 +11,10 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file has the grammar of a storm, which is a row of timed steps, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms.
+// This file has the grammar of a storm, which is a sequence of timed steps, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms.
+// A timed step can wait only for the moments call and rare. Package fault also refuses the types that wait for the cluster, such as rolling.
 
-// Timing is zero unless a step belongs to a storm.
+// Timing says when a step of a storm happens. It is zero for other steps.
 type Timing struct {
 	Timed  bool
 	Begins time.Duration // from the beginning of the storm
@@ -26,12 +27,6 @@ type Timing struct {
 const (
 	stormMax = 10 * time.Minute
 	countMax = 1000
-)
-
-var (
-	timedAtOnce  = Item{Link, Lose, Write, Read, Compact, Start, Add, Learner, Remove, Transfer}
-	timedLasting = Item{Cut, Deaf, Mute, Kill, Power, Pause, Fast, Fail, Hang, Throttle, Load}
-	timedCalls   = Item{Call, Rare}
 )
 
 // Timings explains the parameters.
@@ -47,7 +42,7 @@ func (s Step) timings() []Meaning {
 	return sets.Filter(Timings, func(m Meaning) bool { return has[m.Word] })
 }
 
-// readParams leaves in s.Params what is no valid part of the timing.
+// readParams parses the timing of a step, and leaves all other or invalid parameters in s.Params.
 func (s *Step) readParams(params string) {
 	var others []string
 	for param := range strings.SplitSeq(params, "+") {
@@ -133,6 +128,7 @@ func (s Step) checkTiming() error {
 	return nil
 }
 
+// checkOrder requires the steps of each storm to be sorted by time.
 func (p Plan) checkOrder() error {
 	var previous Step
 	for _, item := range p {
@@ -147,20 +143,13 @@ func (p Plan) checkOrder() error {
 
 // HasStorm reports whether a step is timed.
 func (p Plan) HasStorm() bool {
-	return slices.ContainsFunc(p, func(item Item) bool {
-		step, _ := item.Step()
-		return step.Timed
-	})
+	return len(p.StormStarts()) > 0
 }
 
 // leadingStorm returns the timed steps with which the plan begins.
 func (p Plan) leadingStorm() (steps []Step) {
-	for _, item := range p {
-		step, _ := item.Step()
-		if !step.Timed {
-			break
-		}
-		steps = append(steps, step)
+	for n := 0; n < len(p) && p.action(n).Timed; n++ {
+		steps = append(steps, p.action(n))
 	}
 	return steps
 }

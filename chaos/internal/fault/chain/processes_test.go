@@ -24,12 +24,13 @@ func (allEnded) Probe(context.Context, string) (harness.Probe, error) {
 
 func TestANodeIsBlamedForItsEndUnlessTheLabHasHaltedTheRun(t *testing.T) {
 	for halt, wantBlame := range map[error]bool{nil: true, errors.New("halted"): false} {
-		c := Chain{stop: func() {}}
-		c.Cluster = allEnded{halt: halt}
+		j := inRound()
+		m := membersOf("n1")
+		p := processes{cluster: allEnded{halt: halt}, journal: j, faults: &faults{view: m.view}, members: m}
 
-		c.requireRunning(t.Context(), []string{"n1"})
-		if isBlamed := c.err != nil; isBlamed != wantBlame {
-			t.Errorf("with the halt %v, the error of the chain is %v", halt, c.err)
+		p.requireRunning(t.Context(), "n1")
+		if isBlamed := j.err != nil; isBlamed != wantBlame {
+			t.Errorf("with the halt %v, the error of the chain is %v", halt, j.err)
 		}
 	}
 }

@@ -6,19 +6,14 @@ import (
 	"time"
 )
 
-// This file edits the storms of a plan for shrinking. The remaining actions keep their order.
+// This file derives simpler storms, which a hunt tries when it shrinks a failure. The remaining actions keep their order, and no method
+// changes its receiver.
 
 // FewActions is the size up to which a failed storm tells which faults matter. A larger one has most of them by chance.
 const FewActions = 12
 
-// aftermath is how long the faults and the load of a storm go on after the moment at which it is cut.
+// aftermath is how long the faults and the load of a storm go on after the moment at which Until truncates it.
 const aftermath = time.Second
-
-// action returns the zero value for a reign.
-func (p Plan) action(n int) Step {
-	step, _ := p[n].Step()
-	return step
-}
 
 // StormStarts returns the position of the first action of each storm.
 func (p Plan) StormStarts() (starts []int) {
@@ -85,8 +80,8 @@ func (p Plan) Pinned(r Round) Plan {
 	return pinned
 }
 
-// Ending returns so many last actions of the last storm, with those that still last when they begin, and with what follows the storm.
-// It is nil unless the storm has twice as many.
+// Ending returns the last `count` actions of the last storm, with the earlier ones that are still in force then, and with the items after
+// the storm. It is nil unless the storm has at least twice as many actions.
 func (p Plan) Ending(count int) (ending Plan) {
 	start := slices.Max(p.StormStarts())
 	storm := p[start:].leadingStorm()
@@ -110,8 +105,8 @@ func (p Plan) Ending(count int) (ending Plan) {
 	return append(ending, p[start+len(storm):]...)
 }
 
-// Squeezed returns the plan with half as much time between the two most distant starts or ends, and no more between any others.
-// It is nil if that would be less than `least`.
+// Squeezed shortens the pauses between the starts and ends of actions: it halves the longest, and limits all others to the result.
+// It is nil if that limit would be less than `least`.
 func (p Plan) Squeezed(least time.Duration) Plan {
 	var most time.Duration
 	for _, start := range p.StormStarts() {
@@ -134,11 +129,10 @@ func (p Plan) Squeezed(least time.Duration) Plan {
 			return sum
 		}
 
-		for n := start; n < len(p) && p.action(n).Timed; n++ {
-			step := p.action(n)
+		for n, step := range p[start:].leadingStorm() {
 			step.Lasts = earlier(step.Begins+step.Lasts) - earlier(step.Begins)
 			step.Begins = earlier(step.Begins)
-			squeezed[n] = step.Item()
+			squeezed[start+n] = step.Item()
 		}
 	}
 	return squeezed
@@ -147,8 +141,7 @@ func (p Plan) Squeezed(least time.Duration) Plan {
 // timesFrom returns zero, and the starts and ends of the actions of one storm, in order.
 func (p Plan) timesFrom(start int) []time.Duration {
 	times := []time.Duration{0}
-	for n := start; n < len(p) && p.action(n).Timed; n++ {
-		step := p.action(n)
+	for _, step := range p[start:].leadingStorm() {
 		times = append(times, step.Begins, step.Begins+step.Lasts)
 	}
 	slices.Sort(times)
@@ -166,7 +159,7 @@ func (p Plan) Apart(openings []Opening) (plans []Plan) {
 
 		var alone Plan
 		for _, node := range opening.CutOff {
-			alone = append(alone, Step{Does: Cut, Node: node, Timing: Timing{Timed: true}}.Item())
+			alone = append(alone, Step{Does: Cut, Node: node, Timed: true}.Item())
 		}
 		alone = append(alone, p[starts[n]:end]...)
 		plans = append(plans, alone.under(cmp.Or(opening.Leader, letters[0])))
@@ -174,8 +167,8 @@ func (p Plan) Apart(openings []Opening) (plans []Plan) {
 	return plans
 }
 
-// UnderEachLeader returns the plan, and for each follower that it names a copy in which this node leads at first. In the middle of a storm,
-// any of them may have led.
+// UnderEachLeader returns the plan, and for each follower that it names a copy in which this node is the first leader. If the plan was taken
+// from the middle of a storm, any of them may have been the leader there.
 func (p Plan) UnderEachLeader() []Plan {
 	plans := []Plan{p}
 	for _, follower := range letters[1:] {
