@@ -3,7 +3,7 @@ package chaos
 import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/run"
+	"raftlab/chaos/internal/run/inject"
 )
 
 type (
@@ -30,4 +30,4 @@ const (
 )
 
 // ExecutedFile is the file in Result.Dir with the schedule that repeats the run. `raftlab replay` executes it.
-const ExecutedFile = run.ExecutedFile
+const ExecutedFile = inject.ExecutedFile

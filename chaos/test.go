@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/run"
+	"raftlab/chaos/internal/run/live"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -102,4 +103,4 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) { return run.Test(t
 type Recorded = run.Recorded
 
 // Progress is the state of a run: the time At, the numbers OK and Total of operations, the Leader, and the latest active Fault.
-type Progress = run.Progress
+type Progress = live.Progress

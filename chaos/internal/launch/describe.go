@@ -12,7 +12,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/run"
+	"raftlab/chaos/internal/run/pace"
 	"raftlab/harness"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/mask"
@@ -83,18 +83,18 @@ func (p *Plan) Print(stdout io.Writer) {
 		}
 	}
 
-	pace := p.Pace
-	if system, ok := harness.Capability[harness.Pacer](p.open("", "")); ok && pace.Election == 0 {
-		pace = system.Pace()
+	declared := p.Pace
+	if system, ok := harness.Capability[harness.Pacer](p.open("", "")); ok && declared.Election == 0 {
+		declared = system.Pace()
 	}
 
 	fmt.Fprintf(stdout, "# %s\n", p.Command())
 	if f := p.section; p.unprepared {
 		fmt.Fprintf(stdout, "# a run first executes %q in %s\n", f.Prepare, f.Dir)
 	}
-	if longer := run.Extension(pace); longer > 0 {
+	if longer := pace.Extension(declared.Election); longer > 0 {
 		fmt.Fprintf(stdout, "# partitions, pauses and other faults on the leader last %v longer, because an election takes %v\n",
-			longer, pace.Election)
+			longer, declared.Election)
 	}
 	fmt.Fprint(stdout, p.LoadedSchedule())
 }

@@ -19,7 +19,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/promise"
-	"raftlab/chaos/internal/run"
+	"raftlab/chaos/internal/run/pace"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
@@ -161,7 +161,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	space.Bound = max(bounds.Leader, bounds.Client)
 	space.Brief = p.Virtual() && len(p.imaged) == 0 // the start of an image would outweigh a brief run
 	if !p.Virtual() {
-		space.Extension = run.Extension(p.Pace)
+		space.Extension = pace.Extension(p.Pace.Election)
 	}
 	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
 		space.Restart = containerRestart

@@ -3,18 +3,26 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/run/dead"
+	"raftlab/chaos/internal/run/audit"
+	"raftlab/chaos/internal/run/clients"
+	"raftlab/chaos/internal/run/decision"
+	"raftlab/chaos/internal/run/final"
+	"raftlab/chaos/internal/run/inject"
+	"raftlab/chaos/internal/run/live"
+	"raftlab/chaos/internal/run/problems"
+	"raftlab/chaos/internal/run/processes"
+	"raftlab/chaos/internal/run/warmup"
 	"raftlab/harness"
-	"raftlab/harness/cluster/proxy"
-	"raftlab/harness/systems/program"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -22,215 +30,44 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// equalNodes is the subject of a run that tests a cluster, whose clients record a history.
-type equalNodes struct{ *run }
+// equalNodes is the subject of a run that tests a cluster, whose clients record a history. It calls the other parts in the right order.
+// For the waits around each fault, see takeover.
+type equalNodes struct {
+	test     *Test
+	observer *live.Observer
+	keeper   *processes.Keeper
+	clients  *clients.Driver
+	agents   *inject.Agents
+	gate     *warmup.Gate
+	watcher  *decision.Watcher
+	auditor  *audit.Auditor
+	reader   *final.Reader
+	problems *problems.Log
+
+	healthy []string // the services beside the cluster that passed a health check before the faults
+}
 
 // start waits until every node is ready.
-func (p equalNodes) start(ctx context.Context, system *startingSystem) (err error) {
-	if err := p.fitSchedule(); err != nil {
-		return err
+func (c *equalNodes) start(ctx context.Context, system *startingSystem) (map[string]string, error) {
+	o := c.observer
+	if err := c.test.fitSchedule(o); err != nil {
+		return nil, err
 	}
+	c.agents.StartFor(o.Cluster, c.test.Schedule.Planned())
 
-	if slices.ContainsFunc(p.Schedule.Planned(), needsAgent) {
-		p.agents.starter, _ = p.Cluster.(control.AgentStarter)
-		p.agents.start()
-	}
-
-	defer p.waiting("the nodes to be ready", system.why)()
-	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
+	defer o.Console.Waiting(system.why, "the nodes to be ready")()
+	ctx, cancel := context.WithTimeout(ctx, c.test.StartTimeout)
 	defer cancel()
-	if err := p.awaitJoined(ready); err != nil {
-		return err
+	if err := c.keeper.AwaitJoined(ctx); err != nil {
+		return nil, err
 	}
-	if err := polling.AwaitReady(ready, p.Cluster, system); err != nil {
-		return err
+	if err := polling.AwaitReady(ctx, o.Cluster, system); err != nil {
+		return nil, err
 	}
-
-	found, err := fault.Probe(ready, p.Cluster, control.Names(p.Cluster))
-	if err != nil {
-		return err
+	if err := c.keeper.ProbeStarts(ctx, o.Nodes()...); err != nil {
+		return nil, err
 	}
-	p.active.recordStarts(found)
-	p.record.Claims = versions(ready, p.Cluster, p.System)
-
-	p.clients, err = loadgen.Prepare(p.clientSystem(), p.freshKeys(), p.Keys)
-	return err
-}
-
-func (p equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (err error) {
-	defer p.recordExits(ctx, nil)()
-
-	config.Recorder = trackingRecorder{config.Recorder, p.run}
-	config.Timeout = p.OperationTimeout
-	config.Generator = p.clients.Generator
-	config.Leader = p.leaderTarget
-	config.LeaderClients = p.AtLeader
-	config.Calm = p.Schedule.Load.Calm
-	config.Readers = p.Schedule.Load.Readers
-
-	reached := p.Cluster // clients connect to this cluster, which is a proxy if a fault cuts clients off from nodes
-	_, cutsClients := p.Cluster.(control.ClientCutter)
-	if !cutsClients && slices.ContainsFunc(p.Schedule.Planned(), fault.Fault.HitsClients) {
-		p.front = proxy.NewClients(p.Cluster, p.System)
-		reached = p.front
-	}
-
-	p.awaitFirstLeader(ctx)
-	p.proveAdapter(ctx, p.firstAnswerMax())
-	if err := p.checkAdapter(); err != nil {
-		return err
-	}
-
-	p.load, err = loadgen.StartLoad(context.WithoutCancel(ctx), reached, p.clients.System, config)
-	if err != nil {
-		return err
-	}
-	if config.Calm > 0 {
-		p.calmLoad.Store(p.load)
-	}
-	if err = p.awaitClients(ctx); err != nil || ctx.Err() != nil {
-		return err
-	}
-
-	p.noteUsage(p.usage())
-	if err := p.noteHealthy(ctx); err != nil {
-		return err
-	}
-	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
-		err = p.findLeader(ctx, finder)
-	} else {
-		err = p.checkStatus(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	p.awaitFormed(ctx)
-	return p.checkMembers(ctx)
-}
-
-// checkStatus returns an error if the lab cannot use the status that the system declares.
-func (p *run) checkStatus(ctx context.Context) error {
-	if client, ok := harness.Capability[*program.LeaderSystem](p.System); ok {
-		if err := client.CheckStatus(ctx, p.Cluster); err != nil {
-			return err
-		}
-	}
-	return p.awaitStatus(ctx)
-}
-
-// awaitFirstLeader spares a brief warm-up the operations that the nodes would refuse before their first election.
-func (p *run) awaitFirstLeader(ctx context.Context) {
-	if p.monitor == nil || p.WarmUp > briefWarmUp {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, usualElection)
-	defer cancel()
-	p.awaitCondition(ctx, func() bool { return p.monitor.Led() != "" })
-}
-
-// untilBroken ends no schedule, because only the judge knows whether a cluster has failed: see untilDecided.
-func (equalNodes) untilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithCancel(ctx)
-}
-
-// strike notes whether a node has restarted by itself, before the fault hides this.
-func (p equalNodes) strike(t *scheduledFault) {
-	if t.Fault.MayRestart() {
-		p.checkStarts(&t.Injection)
-	}
-}
-
-func (p equalNodes) outlast(ctx context.Context, t *scheduledFault) {
-	p.measureChain(t.Record)
-	limited, release := p.withinLimit(ctx)
-	defer release()
-
-	p.awaitNewcomers(limited, t)
-	if t.Brief {
-		return
-	}
-	p.awaitTakeover(limited, t)
-	p.awaitProgress(limited, control.Names(p.Cluster)...)
-}
-
-func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error) {
-	if healed != nil && t.HealsAlone() {
-		p.noteUnhealed(t, healed)
-	}
-	if healed != nil || t.Unsettled {
-		return
-	}
-
-	p.awaitRecovery(ctx, t.Number)
-	if t.Fault.Kind == fault.Remove { // its new nodes join during the heal
-		p.awaitNewcomers(ctx, t)
-	}
-	if t.restarted && len(t.after) > 0 {
-		p.awaitSuccess(ctx, t.Number)
-	}
-	t.Unsettled = p.active.disturbed(t.Number)
-}
-
-func (p equalNodes) endSchedule(ctx context.Context, began time.Duration, nodes []string) string {
-	p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
-	p.awaitLastProgress(ctx)
-	return Executed(p.Schedule, nodes, p.record.Faults, began, p.recorder.Now())
-}
-
-// settle waits until all nodes have the same applied index and state hash. It then runs the final operations of the workload at every
-// node, such as a read of every key.
-func (p equalNodes) settle(ctx context.Context) {
-	if left := p.backOff(); left > 0 {
-		look, end := p.lastLook(ctx)
-		sleep.For(look, left)
-		end()
-	}
-	p.askForLastVoters(ctx)
-	p.audit(ctx, false)
-	p.stopLoad()
-
-	p.record.Converged = p.converge(ctx)
-	p.record.Final = p.readAll(ctx)
-	p.awaitHealthy(ctx)
-	p.record.Healed = p.survivors(ctx) // last, because a node may crash during the other steps
-	p.readLogs(ctx)
-}
-
-// stop has nothing to add, because the history and the monitor have it all.
-func (equalNodes) stop(context.Context) {}
-
-// awaitClients waits until clients have executed each function of the workload, and at least for the time WarmUp.
-func (p *run) awaitClients(ctx context.Context) (err error) {
-	p.load.Phase(warmUp)
-	defer p.hurryFor(true)()
-
-	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
-	defer cancel()
-	started := p.waiting(fmt.Sprintf("each client's first reply, at most %v", p.StartTimeout), p.lastErrors)
-	p.awaitCondition(starting, p.load.Started)
-	started()
-	sleep.For(ctx, p.WarmUp)
-
-	serving, cancel := context.WithTimeout(ctx, p.StartTimeout)
-	defer cancel()
-	limits := fmt.Sprintf("%v, or %v if no operation succeeds", p.StartTimeout, min(p.StartTimeout, humanize.Duration(p.firstAnswerMax())))
-	defer p.waitingForClients(warmUp, limits)()
-	began := time.Now()
-	var probed time.Time
-	p.awaitCondition(serving, func() bool { // the replies of the store may reveal an error of the adapter
-		served := p.servedIn(warmUp) && p.proveAdapter(serving, 0)
-		if served || time.Since(probed) > time.Second {
-			err = p.awaitJoined(serving)
-			if err == nil && p.load.Counts().Total.OK == 0 {
-				err = dead.CheckMajority(serving, p.Cluster)
-			}
-			probed = time.Now()
-		}
-		err = cmp.Or(err, p.checkAdapter(), p.unserved(ctx, time.Since(began)))
-		return err != nil || served
-	})
-	return err
+	return versions(ctx, o.Cluster, o.System), c.clients.Prepare(c.test.Keys)
 }
 
 // versions maps the name of each node to its version, for the report. If a version cannot be read, the value is the error.
@@ -242,7 +79,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 
 	reported := make(map[string]string)
 	for _, node := range control.Names(c) {
-		ctx, cancel := context.WithTimeout(ctx, operationMax)
+		ctx, cancel := context.WithTimeout(ctx, record.OperationMax)
 		endpoint, err := c.Endpoint(ctx, node)
 		if err == nil {
 			reported[node], err = system.Version(ctx, endpoint)
@@ -255,24 +92,110 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 	return reported
 }
 
-// noteHealthy remembers the services beside a cluster that pass a health check before the faults.
-func (p *run) noteHealthy(ctx context.Context) (err error) {
-	if host, ok := p.Cluster.(containers.Host); ok && len(p.Schedule.Events) > 0 {
-		p.healthy, err = watch.Healthy(ctx, host.Inside(), control.Services(p.Cluster))
+func (c *equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (unjoined []string, err error) {
+	t := c.test
+	declared, _ := t.declaredExits() // checkOptions has reported the error
+	defer c.keeper.RecordExits(ctx, declared, nil)()
+
+	if slices.ContainsFunc(t.Schedule.Planned(), fault.Fault.HitsClients) {
+		c.clients.AddFront()
 	}
-	return err
+	if err := c.gate.TryAdapter(ctx); err != nil {
+		return nil, err
+	}
+
+	config.LeaderClients = t.AtLeader
+	config.Readers = t.Schedule.Load.Readers
+	if err := c.clients.Start(ctx, config); err != nil {
+		return nil, err
+	}
+	if err := c.gate.AwaitClients(ctx); err != nil || ctx.Err() != nil {
+		return nil, err
+	}
+
+	c.auditor.NoteBaseline()
+	if host, ok := c.observer.Cluster.(containers.Host); ok && len(t.Schedule.Events) > 0 {
+		c.healthy, err = watch.Healthy(ctx, host.Inside(), control.Services(c.observer.Cluster))
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := c.gate.AwaitStatus(ctx); err != nil {
+		return nil, err
+	}
+	return c.gate.AwaitFormed(ctx), c.checkMembership(ctx)
 }
 
-// awaitHealthy waits until these services pass their checks again.
-func (p *run) awaitHealthy(ctx context.Context) {
-	if len(p.healthy) == 0 {
-		return
+// checkMembership refuses an adapter in Go that cannot show the membership changes that the schedule plans. The command raftlab is spared
+// this: its adapters are the lab's own, or have the commands of a project, about which a hunt learns in its first runs.
+func (c *equalNodes) checkMembership(ctx context.Context) error {
+	system := c.observer.System
+	ofCommand := len(c.test.About.Argv) > 0
+	planned := c.test.Schedule.Planned()
+	changes := slices.ContainsFunc(planned, func(f fault.Fault) bool { return f.Kind.Type().Impact.Members != fault.Unchanged })
+	_, lists := harness.Capability[harness.Membership](system)
+	tells := lists || harness.Performs(system, harness.MemberTask)
+	if ofCommand || !changes || !tells {
+		return nil
 	}
-	bound := cmp.Or(p.Bounds.Converge, max(record.Bounds{}.Or(0, harness.Pace{}).Converge, p.Pace.Recovery)) // the nodes have recovered already
-	defer p.waiting(fmt.Sprintf("the health checks of %s, at most %v", humanize.List(p.healthy), bound), nil)()
-	p.record.Beside = watch.AwaitHealthy(ctx, p.Cluster.(containers.Host).Inside(), p.healthy, bound, time.Now().Add(-p.recorder.Now()))
+
+	wipes := slices.ContainsFunc(planned, func(f fault.Fault) bool { return f.Kind == fault.Wipe })
+	err := operator.Operator{Cluster: c.observer.Cluster, System: system}.CheckAdapter(ctx, wipes)
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	if errors.Is(err, control.ErrEnvironment) {
+		return err
+	}
+	return fmt.Errorf("%w: cannot change the membership of %s: %w", control.ErrOption, system.Name(), err)
 }
 
-func (equalNodes) spared() []string { return nil }
+func (c *equalNodes) watchExits(ctx context.Context) { c.keeper.Watch(ctx) }
 
-func (equalNodes) extend(context.Context) bool { return false }
+// settle audits the cluster and stops the clients. It then waits until all nodes have the same state, and reads every key on every node.
+func (c *equalNodes) settle(ctx context.Context, r *record.Record) {
+	if left := c.observer.BackOff(); left > 0 {
+		look, end := c.watcher.LastLook(ctx)
+		sleep.For(look, left)
+		end()
+	}
+	look, end := c.watcher.LastLook(ctx)
+	c.observer.AskForLastVoters(look)
+	end()
+
+	c.auditor.Audit(ctx, false)
+	c.clients.Stop()
+
+	r.Converged = c.reader.Converge(ctx)
+	r.Final, r.Copies = c.reader.ReadAll(ctx)
+	r.Unchecked = c.reader.Unchecked
+	r.Beside = c.awaitHealthy(ctx)
+	r.Healed = c.survivors(ctx) // after these steps, because a node may crash during them
+	r.RaftLogs, r.NoRaftLogs = c.reader.ReadLogs(ctx)
+}
+
+// awaitHealthy waits until the services beside the cluster pass their health checks again. It returns nil if none passed before the faults.
+func (c *equalNodes) awaitHealthy(ctx context.Context) *application.Record {
+	if len(c.healthy) == 0 {
+		return nil
+	}
+
+	o := c.observer
+	usual := record.Bounds{}.Or(0, harness.Pace{}).Converge // the nodes have recovered already, so their pace doesn't count
+	bound := cmp.Or(c.test.Bounds.Converge, max(usual, c.test.Pace.Recovery))
+	defer o.Console.Waiting(nil, "the health checks of %s, at most %v", humanize.List(c.healthy), bound)()
+	return watch.AwaitHealthy(ctx, o.Cluster.(containers.Host).Inside(), c.healthy, bound, o.Zero)
+}
+
+// survivors returns the processes of the nodes after the last heal, and what is wrong with them.
+func (c *equalNodes) survivors(ctx context.Context) *record.Healed {
+	nodes, err := c.keeper.Survivors(ctx)
+	if err != nil {
+		c.problems.BlameLab(err, "reading the state of each node")
+		c.problems.NoteUnhealed("cannot read the state of at least one node: " + humanize.Error(err))
+	}
+	return &record.Healed{Nodes: nodes, Problems: c.problems.Unhealed}
+}
+
+// stop has nothing to add, because the history and the monitor have it all.
+func (*equalNodes) stop(context.Context) *application.Record { return nil }

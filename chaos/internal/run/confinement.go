@@ -7,13 +7,15 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// confinement ends a run as soon as its private copy tries to reach something outside it.
+// confinement ends a run as soon as the system under test, a private copy of the user's project, tries to reach something outside of
+// itself. The backend blocks such an attempt.
 type confinement struct {
 	abort   context.CancelCauseFunc // ends the run
 	cluster control.Confined        // nil for other clusters
 	stop    func()
 }
 
+// watch begins to look for attempts, if the backend can block them.
 func (c *confinement) watch(ctx context.Context, cluster harness.Cluster) {
 	if confined, ok := cluster.(control.Confined); ok {
 		c.cluster = confined

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -14,8 +13,8 @@ import (
 	"raftlab/harness"
 )
 
-// A weak sign, such as a line in a log, a restart or a missing connection, is a finding only if a run of the same length without faults
-// lacks it. That run is the control.
+// This file repeats the run of an application. A weak sign, such as a line in a log, a restart or a missing connection, is a finding only
+// if a run of the same length without faults lacks it. That run is the control.
 
 // controlsMax limits the controls of one run. After the last one, a sign that the project shows anyway makes the verdict UNKNOWN.
 const controlsMax = 3
@@ -25,28 +24,29 @@ const controlSlack = 15 * time.Second
 
 // executeControlled executes the test, and its control if it needs one. If the control shows the same signs, they have ended the run for
 // nothing, so the run begins again with the longer baseline.
-func (t Test) executeControlled(ctx context.Context) (*run, error) {
-	p, err := t.execute(ctx, nil)
-	if own, ok := p.subject.(*services); ok && own.system.Guide != nil {
-		own.consultControl()
-		return p, err
+func (t Test) executeControlled(ctx context.Context) (*Recorded, error) {
+	recorded, err := t.execute(ctx, nil)
+	if system, ok := harness.Capability[*application.System](t.System); ok && system.Guide != nil {
+		consultControl(system, recorded.record.Application)
+		return recorded, err
 	}
 
-	for controls := 1; err == nil && t.Cluster == nil && p.record.Application != nil; controls++ {
-		seen := p.record.Application
+	for controls := 1; err == nil && t.Cluster == nil && recorded.record.Application != nil; controls++ {
+		seen := recorded.record.Application
 		age := seen.ControlAge()
 		if age == 0 {
 			break
 		}
 
 		age += controlSlack
-		p.say("the evidence is weak, so a fresh copy will run without faults for %v", age.Round(time.Second))
-		done := p.waiting(fmt.Sprintf("the run without faults, which takes %v after startup", age.Round(time.Second)), nil)
+		out := recorded.observer.Console
+		out.Say("the evidence is weak, so a fresh copy will run without faults for %v", age.Round(time.Second))
+		done := out.Waiting(nil, "the run without faults, which takes %v after startup", age.Round(time.Second))
 		baseline, failed := t.control(ctx, seen.Baseline, age)
 		done()
 		if failed != nil {
-			p.say("the run without faults is inconclusive: %s", humanize.OneLine(failed))
-			p.record.Interrupted = ctx.Err() != nil
+			out.Say("the run without faults is inconclusive: %s", humanize.OneLine(failed))
+			recorded.record.Interrupted = ctx.Err() != nil
 			break
 		}
 		seen.Baseline = baseline
@@ -54,27 +54,26 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 			break
 		}
 
-		p.say("the project also does this without faults; restarting the run")
+		out.Say("the project also does this without faults; restarting the run")
 		if err := t.clearDir(); err != nil {
-			return p, err
+			return recorded, err
 		}
-		p, err = t.execute(ctx, baseline)
+		recorded, err = t.execute(ctx, baseline)
 	}
-	return p, err
+	return recorded, err
 }
 
 // consultControl gives a failed run of a hunt the baseline of the control that serves the whole hunt.
-func (p *services) consultControl() {
-	seen := p.record.Application
+func consultControl(system *application.System, seen *application.Record) {
 	if seen == nil || len(seen.FailedChecks()) == 0 {
 		return
 	}
 
-	order := p.system.Guide(application.Report{Age: seen.Age, Failed: seen.FailedChecks(), Damaged: seen.OnlyDamaged()})
+	order := system.Guide(application.Report{Age: seen.Age, Failed: seen.FailedChecks(), Damaged: seen.OnlyDamaged()})
 	seen.Baseline = cmp.Or(order.Baseline, seen.Baseline)
 }
 
-// controlName is in the name of the folder of a control, which lies in the directory of its run.
+// controlName is in the name of the directory of a control, which lies in the directory of its run.
 const controlName = "control"
 
 // control executes the test without faults, and returns the baseline with all that it has shown.
@@ -88,11 +87,11 @@ func (t Test) control(ctx context.Context, known *application.Baseline, length t
 		return nil, err
 	}
 
-	p, err := t.execute(ctx, known)
+	recorded, err := t.execute(ctx, known)
 	if err := errors.Join(err, context.Cause(ctx), os.RemoveAll(t.Dir.Path("data"))); err != nil {
 		return nil, err
 	}
-	return p.record.Application.Baseline, nil
+	return recorded.record.Application.Baseline, nil
 }
 
 // clearDir removes what a run has written, except its controls and the baseline with which it began.

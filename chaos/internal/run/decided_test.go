@@ -8,10 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/harness"
-	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -51,31 +48,10 @@ func (panickedAtStart) Log(_ context.Context, _ string, w io.Writer) error {
 }
 
 func TestAPanicWhileTheClusterFormedEndsARunEarly(t *testing.T) {
-	dir, err := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	test := Test{System: store{}, Cluster: panickedAtStart{newSlowCluster(0, 0)}, Dir: dir}
-	p := &run{Test: test, pace: newPace(harness.Pace{}, store{})}
-	p.recorder, err = linearizability.Create(dir.Path(harness.HistoryFile), linearizability.Header{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.recorder.Close()
+	p := opened(t, Test{System: store{}, Cluster: panickedAtStart{newSlowCluster(0, 0)}})
+	defer p.observer.Close()
 
-	if p.failedCheck(t.Context()) == "" {
+	if p.watcher.FailedCheck(t.Context()) == "" {
 		t.Error("the panic failed no check")
-	}
-}
-
-func TestOnlyTheNodeThatWasCutOffGetsNewTimeAtTheHeal(t *testing.T) {
-	var p run
-	cut := fault.Effect{Cut: []control.Link{{From: "n1", To: "n2"}}}
-	p.active.over = []fault.Record{{Number: 1, Nodes: []string{"n1"}, Effect: cut, From: time.Second, To: time.Minute, HealedAt: time.Minute}}
-
-	for node, want := range map[string]time.Duration{"n1": time.Minute, "n2": 0} {
-		if got := p.reconnectedAt(node); got != want {
-			t.Errorf("the wait of %s counts from %v, want %v", node, got, want)
-		}
 	}
 }

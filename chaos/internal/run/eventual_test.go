@@ -60,28 +60,22 @@ func (s lagging) Do(_ context.Context, op linearizability.Operation) linearizabi
 
 // lagged executes a load of two seconds and the final reads, and judges the stored run. It also returns how long the final reads took.
 func lagged(t *testing.T, model string, within time.Duration, lags map[string]time.Duration) (verdict.Result, time.Duration) {
-	p := faulted(t, threeNodes{})
-	p.Bounds.Converge = within
-	w, err1 := workload.Registers.JudgedBy(judge.Options{Model: model})
-	clients, err2 := loadgen.Prepare(lagging{lags: lags, log: &writeLog{}}, w, 3)
-	dir, err3 := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
-	if err := errors.Join(err1, err2, err3, p.recorder.Close()); err != nil {
+	w, err := workload.Registers.JudgedBy(judge.Options{Model: model})
+	if err != nil {
 		t.Fatal(err)
 	}
-	p.Workload, p.clients, p.Dir = w, clients, dir
-	header := linearizability.Header{Meta: map[string]string{}}
-	p.noteModel(header)
-	p.recorder, err1 = linearizability.Create(dir.Path(harness.HistoryFile), header)
-	p.load, err2 = loadgen.StartLoad(t.Context(), p.Cluster, clients.System, loadgen.LoadConfig{Generator: clients.Generator,
-		Recorder: p.recorder, Rate: 100})
+	p := opened(t, Test{Cluster: threeNodes{}, System: lagging{lags: lags, log: &writeLog{}}, Workload: w, Bounds: record.Bounds{Converge: within}})
+	dir := p.test.Dir
+	err1 := p.clients.Prepare(3)
+	err2 := p.clients.Start(t.Context(), loadgen.LoadConfig{Rate: 100})
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
 	<-time.After(2 * time.Second)
-	err1 = p.load.Stop()
-	final := p.readAll(t.Context())
-	stored := record.Record{WorkloadName: w.Name, Model: w.Promise, Final: final}
-	if err := errors.Join(err1, p.recorder.Close(), stored.Write(dir)); err != nil {
+	err1 = p.clients.Load.Stop()
+	reads, _ := p.subject.(*equalNodes).reader.ReadAll(t.Context())
+	stored := record.Record{WorkloadName: w.Name, Model: w.Promise, Final: reads}
+	if err := errors.Join(err1, p.observer.History.Close(), stored.Write(dir)); err != nil {
 		t.Fatal(err)
 	}
 	record, err1 := record.Read(dir.Dir())
@@ -89,7 +83,7 @@ func lagged(t *testing.T, model string, within time.Duration, lags map[string]ti
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
-	return result, final.To - final.From
+	return result, reads.To - reads.From
 }
 
 func TestTheFinalReadsOfAWeakModelWaitUntilTheNodesAgreeOrTheirTimeIsOver(t *testing.T) {

@@ -8,12 +8,15 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/run/live"
+	"raftlab/chaos/internal/run/pace"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 )
 
-// This file measures how long a store needs for an election, unless it declares this. The bounds follow that time, so no wait that they
-// judge may set it: the lab measures the first plain failover, and keeps it for the whole run. The first election is a part of the start.
+// This file measures how long a store needs for an election, unless it declares this. It changes only the pace. The bounds follow that
+// time, so no wait that they limit may set it: the lab measures the first plain failover, and keeps it for the whole run. The first
+// election is a part of the start.
 //
 // In a plain failover, the leader is suddenly dead, paused or cut off from all nodes, and a majority is undisturbed. Each store elects a
 // new leader then, as fast as its timers allow. A leader that stops or leaves gracefully may hand over, which shows nothing about those
@@ -23,35 +26,35 @@ import (
 const campaignsMax = 25
 
 // measureFirstElection takes the time from the start of the monitor to the first leader.
-func (p *run) measureFirstElection() {
-	if p.monitor == nil {
+func measureFirstElection(o *live.Observer) {
+	seen := o.Observed()
+	if len(seen.Elections) == 0 {
 		return
 	}
 
-	seen := p.monitor.Observed()
 	gap := seen.Leaderless[0]
-	if len(seen.Elections) > 0 && liveness.Campaigns(seen, gap) <= campaignsMax {
-		p.pace.firstElection = min(gap.To-gap.From, measureMax)
+	if liveness.Campaigns(seen, gap) <= campaignsMax {
+		o.Pace.FirstElection = min(gap.To-gap.From, pace.MeasureMax)
 	}
 }
 
 // keepFailover keeps the length of a plain failover during a fault, if it is the first.
-func (p *run) keepFailover(f fault.Record, took time.Duration) {
-	if took > usualElection && p.mayAwaitSlowStart(f) {
+func (c *takeover) keepFailover(f fault.Record, took time.Duration) {
+	if took > pace.UsualElection && c.mayAwaitSlowStart(f) {
 		return
 	}
 
-	isFirst := p.pace.measured(took)
-	if isFirst && took > usualElection {
-		p.say("the election took %v, so the faults and timeouts are extended", humanize.Duration(took))
+	isFirst := c.pace.NoteFailover(took)
+	if isFirst && took > pace.UsualElection {
+		c.observer.Console.Say("the election took %v, so the faults and timeouts are extended", humanize.Duration(took))
 	}
 }
 
 // mayAwaitSlowStart reports whether the majority may have lacked a node during a fault, because that node was still starting.
-func (p *run) mayAwaitSlowStart(f fault.Record) bool {
-	lately := append(p.active.since(f.From-p.pace.firstStart, f.Number), f)
+func (c *takeover) mayAwaitSlowStart(f fault.Record) bool {
+	lately := append(c.faults.Since(f.From-c.pace.FirstStart, f.Number), f)
 	hasRestarted := func(other fault.Record) bool { return other.Fault.MayRestart() && other.HealedAt > 0 }
-	return p.pace.firstStart > usualElection && slices.ContainsFunc(record.TimelineOf(lately...).Injections, hasRestarted)
+	return c.pace.FirstStart > pace.UsualElection && slices.ContainsFunc(record.TimelineOf(lately...).Injections, hasRestarted)
 }
 
 // losesLeaderPlainly reports whether a fault at the leader gives it no chance to hold up its successor.
@@ -62,28 +65,30 @@ func losesLeaderPlainly(f fault.Record) bool {
 	return f.Quorum && isGone && !slices.ContainsFunc(record.NeededDuring(f), hinders)
 }
 
+// mayHandOver reports whether a fault lets the leader transfer its leadership first.
 func mayHandOver(f fault.Record) bool {
 	return f.Fault.Params["signal"] == "TERM" || f.Fault.Kind.Type().Impact.Nodes == fault.Removed || f.Fault.Kind == fault.Replace
 }
 
 // measureFailover follows a fault at the leader, after which a node was elected at a time.
-func (p *run) measureFailover(f fault.Record, elected time.Duration) {
+func (c *takeover) measureFailover(f fault.Record, elected time.Duration) {
+	seen := c.observer.Observed()
 	gap := control.Interval{From: f.From, To: elected}
-	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(p.monitor.Observed(), gap) <= campaignsMax
+	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(seen, gap) <= campaignsMax
 	if mayHandOver(f) {
-		gap.From = max(f.From, leaderlessSince(p.monitor.Observed(), elected))
-		isPlain = isPlain && gap.To-gap.From > usualElection
+		gap.From = max(f.From, leaderlessSince(seen, elected))
+		isPlain = isPlain && gap.To-gap.From > pace.UsualElection
 	}
 
 	// The change of another fault may have ended a stall. So only the time since then counts, and only if it shows a slow store.
-	if p.active.disturbed(f.Number) {
-		gap = p.sinceLastChange(gap)
-		isUndisturbed := p.active.atWorst().Quorum(f.Voters()) && len(record.NeededDuring(p.active.now()...)) == 0
-		isPlain = isPlain && isUndisturbed && gap.To-gap.From > usualElection
+	if c.faults.Disturbed(f.Number) {
+		gap = c.faults.SinceLastChange(gap)
+		isUndisturbed := c.faults.AtWorst().Quorum(f.Voters()) && len(record.NeededDuring(c.faults.InForce()...)) == 0
+		isPlain = isPlain && isUndisturbed && gap.To-gap.From > pace.UsualElection
 	}
 
 	if isPlain {
-		p.keepFailover(f, gap.To-gap.From)
+		c.keepFailover(f, gap.To-gap.From)
 	}
 }
 
@@ -97,17 +102,17 @@ func leaderlessSince(seen monitoring.Observed, elected time.Duration) time.Durat
 	return elected
 }
 
-// measureChain takes the plain failover that a chain has measured for its own waits, unless the nodes may have spent it in a livelock.
-func (p *run) measureChain(f fault.Record) {
+// measureChain takes the plain failover that a fault with a plan has measured for its own waits, unless the nodes may have spent it in a livelock.
+func (c *takeover) measureChain(f fault.Record) {
 	if f.Chain == nil || f.Chain.Election == 0 {
 		return
 	}
 
-	isSlow := f.Chain.Election > usualElection
-	if isSlow && p.monitor != nil && hasLivelock(p.monitor.Observed(), f.From, f.Chain.Election) {
+	isSlow := f.Chain.Election > pace.UsualElection
+	if isSlow && hasLivelock(c.observer.Observed(), f.From, f.Chain.Election) {
 		return
 	}
-	p.keepFailover(f, f.Chain.Election)
+	c.keepFailover(f, f.Chain.Election)
 }
 
 // hasLivelock reports whether any time of this length, from a moment on, has too many terms for one election.

@@ -23,27 +23,18 @@ func TestALongElectionWithManyTermsIsALivelock(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstFailoverIsMeasured(t *testing.T) {
-	var p pace
-	p.measured(3 * time.Second)
-	p.measured(9 * time.Second)
-
-	if got := p.now().Election; got != 3*time.Second {
-		t.Errorf("got %v", got)
-	}
-}
-
 func TestAnElectionThatWaitsForASlowStartIsNoFailover(t *testing.T) {
 	const start = 12 * time.Second
 	crash := fault.Fault{Kind: fault.Crash}
 	ofLeader := fault.Record{Number: 2, Fault: crash, From: time.Minute}
 
 	for healedBefore, want := range map[time.Duration]time.Duration{time.Second: 0, 2 * start: start} {
-		p := run{pace: &pace{firstStart: start}}
-		p.active.over = []fault.Record{{Number: 1, Fault: crash, HealedAt: ofLeader.From - healedBefore}}
-		p.keepFailover(ofLeader, start)
+		p := assembled(t, Test{System: store{}})
+		p.pace.FirstStart = start
+		p.faults.End(fault.Record{Number: 1, Fault: crash, HealedAt: ofLeader.From - healedBefore})
+		p.takeover.keepFailover(ofLeader, start)
 
-		if got := p.pace.now().Election; got != want {
+		if got := p.pace.Election(); got != want {
 			t.Errorf("%v after a restart, the lab has measured %v, want %v", healedBefore, got, want)
 		}
 	}

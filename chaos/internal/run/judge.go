@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
@@ -16,20 +15,18 @@ import (
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
-	"raftlab/chaos/internal/record/traffic"
+	"raftlab/chaos/internal/run/inject"
+	"raftlab/chaos/internal/run/live"
 	"raftlab/internal/host/scratch"
 	"raftlab/linearizability"
 )
 
 // Recorded is a run that has ended. Its method Judge returns the verdict.
 type Recorded struct {
-	test   Test
-	record record.Record
-	lock   *scratch.Dir // other processes see that the run is not finished
-	own    bool         // the run has started the cluster
-
-	traffic *traffic.Recorder
-	zero    time.Time // of the clock of the history; not set if the load never began
+	test     Test
+	record   *record.Record
+	lock     *scratch.Dir   // other processes see that the run is not finished
+	observer *live.Observer // has the messages of the nodes, which only a FAIL keeps
 }
 
 // LeftBehind adds to the record what has remained of nodes that ended after Test.Record had returned, or why this is not known. Call
@@ -46,7 +43,7 @@ func (r *Recorded) LeftBehind(left []string, unknown error) {
 // limits in real time.
 func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 	defer r.lock.Release()
-	defer r.traffic.Close()
+	defer r.observer.Traffic.Close()
 	ctx, cancel := r.test.untilDeadline(ctx)
 	defer cancel()
 
@@ -55,18 +52,18 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 	opened := record.Open(dir)
 	r.record.ReadFiles(opened)
 
-	result := verdict.Judge(ctx, r.record)
+	result := verdict.Judge(ctx, *r.record)
 	result.Dir = dir
 	latencies := report.WholeRun(r.record.History.Operations)
 	result.Served.Median = latencies.Median
 	result.Served.P99 = latencies.P99
 	r.draw(ctx, &result)
-	if result.Verdict == verdict.Fail && !r.zero.IsZero() {
-		unwritten = errors.Join(unwritten, r.traffic.Record(r.zero).Write(dir))
+	if result.Verdict == verdict.Fail && !r.observer.Zero.IsZero() {
+		unwritten = errors.Join(unwritten, r.observer.Traffic.Record(r.observer.Zero).Write(dir))
 	}
 
 	if result.Verdict == verdict.Fail && r.record.Failed.OfNodes { // the schedule never began, and the test of a fix needs one
-		unwritten = errors.Join(unwritten, r.test.Dir.WriteFile(ExecutedFile, []byte(r.test.Schedule.String())))
+		unwritten = errors.Join(unwritten, r.test.Dir.WriteFile(inject.ExecutedFile, []byte(r.test.Schedule.String())))
 	}
 
 	err := errors.Join(unwritten, r.write(result, opened))
@@ -76,7 +73,8 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 	if result.Verdict == verdict.Fail {
 		result.Opened = opened
 	}
-	if r.own && result.Verdict == verdict.Pass {
+	ownsData := r.test.Cluster == nil
+	if ownsData && result.Verdict == verdict.Pass {
 		err = errors.Join(err, os.RemoveAll(r.test.Dir.Path("data")))
 	}
 	return result, err

@@ -5,7 +5,6 @@ import (
 	"io"
 	"syscall"
 	"testing"
-	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
@@ -47,17 +46,9 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 		want verdict.Verdict
 	}{"stale read": {"old", verdict.Fail}, "correct read": {"new", verdict.Environment}} {
 		t.Run(name, func(t *testing.T) {
-			dir, err := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
+			p := opened(t, Test{System: store{}, Cluster: oneNode{}, Workload: workload.Registers, Clients: 1})
+			generator, err := workload.Registers.New(workload.Config{})
 			if err != nil {
-				t.Fatal(err)
-			}
-			p := &run{began: time.Now(), Test: Test{System: store{}, Cluster: oneNode{}, Dir: dir, Clients: 1}, pace: newPace(harness.Pace{}, store{})}
-			p.subject = equalNodes{p}
-			p.Workload = workload.Registers
-			if p.clients.Generator, err = p.Workload.New(workload.Config{}); err != nil {
-				t.Fatal(err)
-			}
-			if p.recorder, err = linearizability.Create(dir.Path("history.jsonl"), linearizability.Header{}); err != nil {
 				t.Fatal(err)
 			}
 			for _, op := range []linearizability.Operation{
@@ -66,22 +57,23 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 			} {
 				result := op.Result
 				result.Outcome = linearizability.OK
-				if op, err = p.recorder.Invoke(op); err == nil {
-					_, err = p.recorder.Return(op.ID, result)
+				if op, err = p.observer.History.Invoke(op); err == nil {
+					_, err = p.observer.History.Return(op.ID, result)
 				}
 				if err != nil {
 					t.Fatal(err)
 				}
 			}
 			disk := fullDisk{asked: make(chan struct{})}
-			p.load, err = loadgen.StartLoad(t.Context(), oneNode{}, unanswered{}, loadgen.LoadConfig{Clients: 1, Generator: p.clients.Generator, Recorder: disk})
+			p.clients.Load, err = loadgen.StartLoad(t.Context(), oneNode{}, unanswered{}, loadgen.LoadConfig{Clients: 1, Generator: generator, Recorder: disk})
 			if err != nil {
 				t.Fatal(err)
 			}
 			<-disk.asked
-			err = p.finish(t.Context(), nil)
-			p.record.ReadFiles(record.Open(dir.Dir()))
-			result := verdict.Judge(t.Context(), p.record)
+			r := new(record.Record)
+			_, err = p.teardown.finish(t.Context(), r, nil)
+			r.ReadFiles(record.Open(p.test.Dir.Dir()))
+			result := verdict.Judge(t.Context(), *r)
 			if err != nil || result.Verdict != c.want {
 				t.Errorf("the run returned the verdict %s and the error %v, want %s; reason: %s", result.Verdict, err, c.want, result.Reason)
 			}

@@ -31,8 +31,8 @@ func (slowBackend) Start(ctx context.Context, s harness.System, _ int, _ *harnes
 func TestTheMessageAboutASlowStartSaysWhyTheNodesAreNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
-		p := run{Test: Test{System: refusing{}, Backend: slowBackend{}, StartTimeout: time.Hour, Say: func(line string) { said = append(said, line) }}}
-		if err := p.startSystem(t.Context()); err == nil {
+		p := assembled(t, Test{System: refusing{}, Backend: slowBackend{}, StartTimeout: time.Hour, Say: func(line string) { said = append(said, line) }})
+		if _, _, err := p.startup.startSystem(t.Context()); err == nil {
 			t.Error("the cluster started, although its node refused connections")
 		}
 		if want := "still waiting after 5s for the nodes to be ready: db1:9: connection refused"; len(said) != 3 || !strings.HasSuffix(said[0], want) {
@@ -54,8 +54,8 @@ func (b buildingBackend) Start(ctx context.Context, s harness.System, nodes int,
 func TestTheMessageAboutASlowStartHasTheWordsOfTheBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
-		p := run{Test: Test{System: refusing{}, Backend: buildingBackend{}, StartTimeout: time.Hour, Say: func(line string) { said = append(said, line) }}}
-		if err := p.startSystem(t.Context()); err == nil || len(said) == 0 || !strings.HasSuffix(said[0], "db1: connection refused, and is not healthy") {
+		p := assembled(t, Test{System: refusing{}, Backend: buildingBackend{}, StartTimeout: time.Hour, Say: func(line string) { said = append(said, line) }})
+		if _, _, err := p.startup.startSystem(t.Context()); err == nil || len(said) == 0 || !strings.HasSuffix(said[0], "db1: connection refused, and is not healthy") {
 			t.Errorf("the start returned %v and printed %q, want the description of the backend", err, said)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/run/inject"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -64,19 +65,19 @@ func TestAFaultLastsWhileAConnectedFollowerIsStuck(t *testing.T) {
 	for crashed, want := range map[string]time.Duration{"n3": 33 * time.Second, "n2": 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			p := faulted(t, oneNode{})
-			p.Cluster = threeNodes{}
-			record, err := placed(t, &p.active, "crash "+crashed, "n1", five[:3]...)
+			p.observer.Cluster = threeNodes{}
+			record, err := placed(t, p.faults, "crash "+crashed, "n1", five[:3]...)
 			if err != nil {
 				t.Fatal(err)
 			}
 
 			for range 3 {
 				<-time.After(time.Second)
-				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
-				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
+				p.observer.Tracker.Sample(monitoring.Sample{At: p.observer.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
+				p.observer.Tracker.Sample(monitoring.Sample{At: p.observer.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
 			}
-			p.subject.outlast(t.Context(), &scheduledFault{Injection: fault.Injection{Record: record}})
-			if got := p.recorder.Now().Round(time.Second); got != want {
+			p.takeover.Outlast(t.Context(), p.scheduled(record, 0))
+			if got := p.observer.Now().Round(time.Second); got != want {
 				t.Errorf("n2 is behind: the crash of %s lasted %v, want %v", crashed, got, want)
 			}
 		})
@@ -94,17 +95,16 @@ func TestTheEndOfARunWithoutAppliedIndexesWaitsOnlyForAFollowerThatIsSilentOrStu
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := faulted(t, oneNode{})
-			p.Cluster = threeNodes{}
-			p.System = store{}
-			p.tracker.Sample(monitoring.Sample{Node: "n2", Status: &harness.Status{}})
+			p.observer.Cluster = threeNodes{}
+			p.observer.Tracker.Sample(monitoring.Sample{Node: "n2", Status: &harness.Status{}})
 			for range 3 {
 				<-time.After(time.Second)
-				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now(), Node: "n1", Status: &harness.Status{Role: "leader", Commit: 9}})
-				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now(), Node: "n2", Status: c.status})
+				p.observer.Tracker.Sample(monitoring.Sample{At: p.observer.Now(), Node: "n1", Status: &harness.Status{Role: "leader", Commit: 9}})
+				p.observer.Tracker.Sample(monitoring.Sample{At: p.observer.Now(), Node: "n2", Status: c.status})
 			}
 
 			began := time.Now()
-			p.awaitLastProgress(t.Context())
+			p.observer.AwaitLastProgress(t.Context())
 			if waited := time.Since(began); (waited > 0) != c.waits {
 				t.Errorf("n2 is %s: the run has waited for %v", name, waited)
 			}
@@ -123,7 +123,7 @@ func TestAnOutageIsToleratedUnlessItsFaultIsNamedOrPromised(t *testing.T) {
 	}{
 		"a written schedule":         {Test{Schedule: written}, false},
 		"a drawn one":                {Test{Schedule: drawn}, true},
-		"its replay":                 {Test{Schedule: parsed(t, Executed(drawn, five, []fault.Record{bridge}, 0, time.Minute))}, true},
+		"its replay":                 {Test{Schedule: parsed(t, inject.Executed(drawn, five, []fault.Record{bridge}, 0, time.Minute))}, true},
 		"one drawn from --faults":    {Test{Schedule: written.Tolerant(bridge.Fault)}, false},
 		"one with a promise":         {Test{Schedule: drawn, Promised: []string{"bad-disks,partial-partitions"}}, false},
 		"one with another promise":   {Test{Schedule: drawn, Promised: []string{"bad-disks"}}, true},

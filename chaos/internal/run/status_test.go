@@ -10,9 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -32,22 +30,6 @@ func TestAStatusThatTheAdapterCannotReadEndsTheRunBeforeTheFirstFault(t *testing
 			t.Errorf("want ENVIRONMENT with the error and no fault, got %s after %d faults: %s", result.Verdict, len(result.Faults), result.Reason)
 		}
 	})
-}
-
-type pair struct{ harness.Cluster }
-
-func (pair) Nodes() []harness.Node {
-	return []harness.Node{{Name: "n1", Address: "n1:80"}, {Name: "n2", Address: "n2:80"}}
-}
-
-func TestFollowersMustNameTheAddressOfTheirLeader(t *testing.T) {
-	p := run{Test: Test{System: unreadableStore{}, Cluster: pair{}}}
-	for leader, wrong := range map[string]bool{"": true, "1": true, "n1:80": false} {
-		why := p.unusable(map[string]harness.Status{"n1": {Role: "leader", Term: 1}, "n2": {Role: "follower", Term: 1, Leader: leader}})
-		if strings.Contains(why, "Status.Leader") != wrong || strings.Contains(why, "LeaderReporter") != wrong {
-			t.Errorf("with the leader %q, the lab says %q", leader, why)
-		}
-	}
 }
 
 // readOnly is a store that has not formed its cluster: it serves reads, and refuses writes.
@@ -79,16 +61,6 @@ func TestTheLabSaysWhatTheWarmUpWaitsFor(t *testing.T) {
 			t.Errorf("the run printed %q", said)
 		}
 	})
-}
-
-func TestAFaultIsNotNamedAfterALeaderThatIsNotKnown(t *testing.T) {
-	var active activeFaults
-	f := scheduledFault{}
-	f.Fault, f.Random = crashOfN1(t).Events[0].Fault, schedule.Random(1, schedule.TargetStream)
-	f.Fault.Target = fault.Leader
-	if err := active.activate(fault.View{Members: five, LeaderHidden: true}, &f.Injection); err != nil || f.Name() != "crash "+f.Nodes[0] {
-		t.Errorf("the fault at %v is called %q, with the error %v", f.Nodes, f.Name(), err)
-	}
 }
 
 // hangingStore reports its status only once.

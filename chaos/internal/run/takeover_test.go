@@ -10,9 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -74,8 +72,7 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 		const failover = 5 * time.Second
 		c := newSlowCluster(500*time.Millisecond, 0)
 		p := faulted(t, c)
-		p.active.started = map[string]time.Time{}
-		p.System = store{answer: func() linearizability.Outcome {
+		p.observer.System = store{answer: func() linearizability.Outcome {
 			if killed := c.killed.Load(); killed != nil && time.Since(*killed) < failover {
 				return linearizability.Failed
 			}
@@ -85,21 +82,20 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.clients.Functions = []linearizability.Kind{linearizability.Get}
-		if p.load, err = loadgen.StartLoad(t.Context(), c, p.System, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
+		p.clients.Prepared.Functions = []linearizability.Kind{linearizability.Get}
+		if p.clients.Load, err = loadgen.StartLoad(t.Context(), c, p.observer.System, loadgen.LoadConfig{Generator: generator, Recorder: p.observer.History}); err != nil {
 			t.Fatal(err)
 		}
-		record, err := placed(t, &p.active, "crash n1", "", five...)
+		record, err := placed(t, p.faults, "crash n1", "", five...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: p.System}, event: schedule.Event{For: 3 * time.Second}, begun: make(chan struct{})}
-		x.effective = make(chan struct{})
-		p.inject(t.Context(), x)
+		x := p.scheduled(record, 3*time.Second)
+		p.injector.Inject(t.Context(), x)
 		if lasted := x.To - x.InForce; lasted <= failover {
 			t.Errorf("the failover takes %v, so the lab must extend the fault beyond this time, but it lasted %v", failover, lasted)
 		}
-		if err := p.load.Stop(); err != nil {
+		if err := p.clients.Load.Stop(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -111,13 +107,12 @@ func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.
 	synctest.Test(t, func(t *testing.T) {
 		c := newSlowCluster(0, 0)
 		p := faulted(t, c)
-		p.active.started = map[string]time.Time{}
-		p.Rate, p.WarmUp, p.opsBefore = 100, time.Second, 100
-		p.Schedule.Load.Calm = 1 // it must not lower the rate that the fault waits for
-		p.clients.Functions = []linearizability.Kind{linearizability.Get}
+		p.test.WarmUp, p.clients.WarmUpOps = time.Second, 100
+		p.test.Schedule.Load.Calm = 1 // it must not lower the rate that the fault waits for
+		p.clients.Prepared.Functions = []linearizability.Kind{linearizability.Get}
 
 		var asked atomic.Int32
-		p.System = store{answer: func() linearizability.Outcome {
+		p.observer.System = store{answer: func() linearizability.Outcome {
 			killed := c.killed.Load()
 			if killed == nil || time.Since(*killed) < failover || asked.Add(1)%every != 0 {
 				return linearizability.Unknown
@@ -128,19 +123,18 @@ func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.load, err = loadgen.StartLoad(t.Context(), c, p.System, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder})
+		p.clients.Load, err = loadgen.StartLoad(t.Context(), c, p.observer.System, loadgen.LoadConfig{Generator: generator, Recorder: p.observer.History})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer p.load.Stop()
+		defer p.clients.Load.Stop()
 
-		record, err := placed(t, &p.active, "crash n1", "", five...)
+		record, err := placed(t, p.faults, "crash n1", "", five...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: p.System}, event: schedule.Event{For: 10 * time.Second}, begun: make(chan struct{})}
-		x.effective = make(chan struct{})
-		p.inject(t.Context(), x)
+		x := p.scheduled(record, 10*time.Second)
+		p.injector.Inject(t.Context(), x)
 		lasted = x.To - x.InForce
 	})
 	return lasted
@@ -191,13 +185,13 @@ func TestAFaultThatMayStopServiceIsNotExtended(t *testing.T) {
 	for _, text := range []string{"delay all delay=600ms", "client-cut all", "disk-slow all delay=1s"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := faulted(t, oneNode{})
-			p.clients.Functions = []linearizability.Kind{linearizability.Get}
-			record, err := placed(t, &p.active, text, "", five...)
+			p.clients.Prepared.Functions = []linearizability.Kind{linearizability.Get}
+			record, err := placed(t, p.faults, text, "", five...)
 			if err != nil {
 				t.Fatal(err)
 			}
 			began := time.Now()
-			p.awaitTakeover(t.Context(), &scheduledFault{Injection: fault.Injection{Record: record}, event: schedule.Event{For: 8 * time.Second}})
+			p.takeover.awaitTakeover(t.Context(), p.scheduled(record, 8*time.Second))
 			if took := time.Since(began); took > 0 {
 				t.Errorf("clients cannot be served during %s, but the lab extended the fault by %v", text, took)
 			}
@@ -209,19 +203,19 @@ func TestAFaultIsNotExtendedWhileAnotherFaultTakesTheMajority(t *testing.T) {
 	for _, second := range []string{"crash n1", "cpu n1"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := faulted(t, oneNode{})
-			p.clients.Functions = []linearizability.Kind{linearizability.Get}
-			record, err := placed(t, &p.active, "partition n4,n5", "", five...)
+			p.clients.Prepared.Functions = []linearizability.Kind{linearizability.Get}
+			record, err := placed(t, p.faults, "partition n4,n5", "", five...)
 			if err != nil {
 				t.Fatal(err)
 			}
 			const later = time.Second
 			time.AfterFunc(later, func() {
-				if _, err := placed(t, &p.active, second, "", five...); err != nil {
+				if _, err := placed(t, p.faults, second, "", five...); err != nil {
 					t.Error(err)
 				}
 			})
 			began := time.Now()
-			p.awaitTakeover(t.Context(), &scheduledFault{Injection: fault.Injection{Record: record}, event: schedule.Event{For: 3 * time.Second}})
+			p.takeover.awaitTakeover(t.Context(), p.scheduled(record, 3*time.Second))
 			if took := time.Since(began); took > later+100*time.Millisecond {
 				t.Errorf("%s leaves only n2 and n3 without a fault after %v, which is no majority, but the lab extended the partition by %v", second, later, took)
 			}
@@ -256,23 +250,21 @@ func TestFailedReadsPreventWritesOnlyAfterARestartOfTheMajority(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newSlowCluster(0, 0)
 			p := faulted(t, c)
-			p.active.started = map[string]time.Time{}
 			system := writeOnly{writes: &atomic.Int32{}}
 			generator, err := workload.Registers.New(workload.Config{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if p.load, err = loadgen.StartLoad(t.Context(), c, system, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
+			if p.clients.Load, err = loadgen.StartLoad(t.Context(), c, system, loadgen.LoadConfig{Generator: generator, Recorder: p.observer.History}); err != nil {
 				t.Fatal(err)
 			}
-			record, err := placed(t, &p.active, "crash leader", "n1", row.members...)
+			record, err := placed(t, p.faults, "crash leader", "n1", row.members...)
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.System = system
-			x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: system}, event: schedule.Event{For: time.Second}, begun: make(chan struct{})}
-			x.effective = make(chan struct{})
-			p.inject(t.Context(), x)
+			p.observer.System = system
+			x := p.scheduled(record, time.Second)
+			p.injector.Inject(t.Context(), x)
 			if system.writes.Swap(0) == 0 {
 				t.Errorf("%s: clients sent no writes during the fault", row.name)
 			}
@@ -280,30 +272,10 @@ func TestFailedReadsPreventWritesOnlyAfterARestartOfTheMajority(t *testing.T) {
 			if writes := system.writes.Load(); (writes == 0) != row.prevented {
 				t.Errorf("%s: clients sent %d writes in the first second after the heal; want no writes: %v", row.name, writes, row.prevented)
 			}
-			if err := p.load.Stop(); err != nil {
+			if err := p.clients.Load.Stop(); err != nil {
 				t.Error(err)
 			}
 		})
-	}
-}
-
-func TestClientsMayWaitLongerIfTheyPauseBetweenOperations(t *testing.T) {
-	for rate, want := range map[float64]time.Duration{100: 12 * time.Second, 4: 36 * time.Second} { // with 4 operations per second, each client pauses for 25 s
-		p := run{Test: Test{Cluster: oneNode{}, Clients: 100, Rate: rate}, pace: newPace(harness.Pace{}, unanswered{})}
-		if got := p.bounds().Client; got != want {
-			t.Errorf("100 clients with %g operations per second may wait %v, want %v", rate, got, want)
-		}
-	}
-}
-
-func TestASlowFirstStartRaisesNoBound(t *testing.T) {
-	p := run{Test: Test{Cluster: oneNode{}}, pace: &pace{firstStart: 20 * time.Second, firstElection: 9 * time.Second}}
-
-	if got, want := p.bounds(), (record.Bounds{}).Or(1, harness.Pace{}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	if got := p.pace.restart(); got != 29*time.Second {
-		t.Errorf("a restart may take %v, want 29s", got)
 	}
 }
 

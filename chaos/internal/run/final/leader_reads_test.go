@@ -1,0 +1,101 @@
+package final
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
+	"raftlab/harness"
+	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/linearizability"
+)
+
+// leaderOnly is a store whose nodes execute an operation unless `why` returns an error text.
+type leaderOnly struct {
+	store
+	node string
+	why  func(node string) string
+}
+
+func (s leaderOnly) Dial(node string, _ func(context.Context) (string, error)) (harness.Client, error) {
+	s.node = node
+	return s, nil
+}
+
+func (s leaderOnly) Do(context.Context, linearizability.Operation) linearizability.Result {
+	why := s.why(s.node)
+	if why != "" {
+		return linearizability.Result{Outcome: linearizability.Failed, Error: why}
+	}
+	return linearizability.Result{Outcome: linearizability.OK}
+}
+
+func TestAfterAShortWarmUpOnlyFollowersThatNeverServeNeedNoFinalReads(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		serving []string // the nodes that serve in each second of the load
+		final   string   // and in the end
+		refusal string
+		takes   time.Duration // for a refusal in the end
+		want    verdict.Verdict
+	}{
+		{"the followers say why", nil, "n1", "read-only", 0, verdict.Pass},
+		{"they use the words of the server", nil, "n1", "503: node is not the leader", 0, verdict.Pass},
+		{"the load shows it", []string{"n1", "n2", "n3"}, "n2", "status 503", 0, verdict.Pass},
+		{"nothing shows it", nil, "n1", "status 503", 0, verdict.Unknown},
+		{"their disks are broken", nil, "n1", "open log: read-only file system", 0, verdict.Unknown},
+		{"they have served before", []string{"n1 n2 n3", "n1"}, "n1", "status 503", 0, verdict.Unknown},
+		{"they have served before, and now say that they do not lead", []string{"n1 n2 n3"}, "n1", "not the leader", 0, verdict.Unknown},
+		{"they hang", []string{"n1", "n2"}, "n1", "timeout", record.OperationMax * 4 / 5, verdict.Unknown},
+		{"only one of them refuses", []string{"n1 n2 n3"}, "n1 n2", "read-only", 0, verdict.Fail},
+		{"there is no leader", []string{"n1"}, "", "read-only", 0, verdict.Fail},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := reading(t, "n1", "n2", "n3")
+				began := time.Now()
+				r.Clients.Prepared.System = leaderOnly{why: func(node string) string {
+					serving, takes := row.final, row.takes
+					second := int(time.Since(began).Seconds())
+					if second < len(row.serving) {
+						serving, takes = row.serving[second], 0
+					}
+					if strings.Contains(serving, node) {
+						return ""
+					}
+					<-time.After(takes)
+					return row.refusal
+				}}
+
+				loadWithoutWarmUp(t, r, time.Duration(len(row.serving))*time.Second)
+				got := finalReads(r.ReadAll(t.Context()))
+				if got.Verdict != row.want {
+					t.Errorf("got %+v, want %s", got, row.want)
+				}
+			})
+		})
+	}
+}
+
+func loadWithoutWarmUp(t *testing.T, r *Reader, lasts time.Duration) {
+	t.Helper()
+	generator, err := workload.Registers.New(workload.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Clients.Prepared.Generator = generator
+	r.Clients.Load, err = loadgen.StartLoad(t.Context(), r.Observer.Cluster, r.Clients.Prepared.System, loadgen.LoadConfig{Generator: generator, Recorder: r.Observer.History, Rate: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	<-time.After(lasts + 20*time.Millisecond) // the final reads need a key that was used
+	if err := r.Clients.Load.Stop(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,165 @@
+package final
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/run/clients"
+	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/history/refusal"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+var errOneNodeSuffices = errors.New("another node has executed all final operations")
+
+// The type operations is the generator of the final operations, such as reads. In some stores, only the primary executes them. If a node
+// refused such operations during the warm-up, the generator therefore does not wait for all nodes. It waits for as many nodes as
+// executed such operations during the warm-up, but for at least one. After the first node has executed all final operations, the other
+// nodes have firstSuccessMax for their first success.
+//
+// The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
+type operations struct {
+	workload.Generator
+	load  *loadgen.Load
+	nodes []string
+	bound time.Duration // longest wait for the success of one operation
+	end   context.CancelCauseFunc
+
+	mu       sync.Mutex
+	differ   differences
+	executed map[string]linearizability.Kind // by node: the last final operation that succeeded
+	complete []string                        // nodes that have executed all final operations
+	before   int                             // number of nodes that executed such operations during the warm-up; set when the first node is complete
+	always   int                             // like `before`, but without the nodes that also refused several operations
+	refused  bool                            // a node refused such operations during the warm-up; set when the first node is complete
+	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
+	late     bool                            // firstSuccessMax has passed since the first node was complete
+
+	servedTogether, refusedInLoad bool // see loadgen.Load.Serving; set when the first node is complete
+}
+
+const firstSuccessMax = 5 * time.Second
+
+// newOperations returns the final operations for the nodes and the bound in f. They call `end` as soon as further nodes need not answer.
+func newOperations(driver *clients.Driver, f *record.FinalReads, end context.CancelCauseFunc) *operations {
+	return &operations{
+		Generator: &withTrialKeys{Generator: driver.Prepared.Generator, keys: driver.TrialKeys, read: map[string]int{}},
+		load:      driver.Load, nodes: f.Nodes, bound: f.Bound, end: end,
+		differ: differences{first: map[string]*string{}}, executed: map[string]linearizability.Kind{}, refusals: map[string][]string{},
+	}
+}
+
+// Observe takes the last attempt of an operation.
+func (f *operations) Observe(op linearizability.Operation) {
+	f.Generator.Observe(op)
+	if op.Outcome == linearizability.OK {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.executed[op.Node] = op.Kind
+		f.differ.note(op)
+	}
+}
+
+// Final returns the next operation for a node. If there is none, the node is complete.
+func (f *operations) Final(node string) (linearizability.Operation, bool) {
+	if !slices.Contains(f.nodes, node) {
+		return linearizability.Operation{}, false
+	}
+	op, more := f.Generator.Final(node)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	kind, executed := f.executed[node]
+	if more || !executed {
+		return op, more
+	}
+
+	f.complete = append(f.complete, node)
+	if len(f.complete) == 1 {
+		before, refused, both := f.load.Answers(clients.WarmUp, kind)
+		f.before = before
+		f.always = before - both
+		f.refused = refused > 0
+		f.servedTogether, f.refusedInLoad = f.load.Serving(kind)
+
+		time.AfterFunc(min(firstSuccessMax, f.bound/2), func() {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.late = true
+			f.endIfComplete()
+		})
+	}
+	f.endIfComplete()
+	return op, more
+}
+
+// suffices reports whether the lab need not wait for further nodes. Unless only the leader serves, a node must have refused such
+// operations during the warm-up. No node may have executed only some of the final operations. The number of complete nodes must be at
+// least the number of nodes that executed such operations during the warm-up.
+func (f *operations) suffices() bool {
+	asInWarmUp := f.refused && len(f.complete) == len(f.executed) && len(f.complete) >= f.before
+	return asInWarmUp || f.onlyLeaderServes()
+}
+
+// onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either nodes have refused during the load
+// too, or the node says that it is not the leader. If several nodes have served at the same time, a follower that refuses may be stuck.
+func (f *operations) onlyLeaderServes() bool {
+	for _, node := range sets.Except(f.nodes, f.complete) {
+		errs := f.refusals[node]
+		if len(errs) < 2 { // a single fast failure may be an attempt that the bound has cut short
+			return false
+		}
+
+		saysSo := refusal.ByFollower(errs[len(errs)-1])
+		shownByLoad := f.refusedInLoad && (saysSo || f.oneAtATime())
+		shownByError := saysSo && f.oneAtATime()
+		if !shownByLoad && !shownByError {
+			return false
+		}
+	}
+	return len(f.complete) > 0 && !f.servedTogether
+}
+
+// refusalRecorder tells the final operations of each attempt. A generator observes only the last attempt of an operation.
+type refusalRecorder struct {
+	loadgen.Recorder
+	final   *operations
+	timeout time.Duration // of an attempt
+}
+
+func (r refusalRecorder) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
+	op, err := r.Recorder.Return(id, result)
+
+	f := r.final
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	earlier := f.refusals[op.Node]
+	delete(f.refusals, op.Node)
+
+	// A read without an answer fails too, and a client program gives up before the timeout.
+	if op.Outcome == linearizability.Failed && !op.Starting && op.Return-op.Call < r.timeout/2 {
+		f.refusals[op.Node] = append(earlier, op.Error)
+		f.endIfComplete()
+	}
+	return op, err
+}
+
+// oneAtATime reports whether the store might let only one node execute the final operations, for example the primary. The warm-up cannot
+// show this if it has few operations, if the other nodes do not answer them, or if another node becomes the primary. If the primary moves
+// during the final operations, the old primary has executed only some of them.
+func (f *operations) oneAtATime() bool {
+	return f.always <= 1 && len(f.complete) == 1
+}
+
+// endIfComplete ends the final operations if the complete nodes suffice. The caller holds f.mu.
+func (f *operations) endIfComplete() {
+	if f.late && f.suffices() {
+		f.end(errOneNodeSuffices)
+	}
+}
