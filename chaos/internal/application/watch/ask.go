@@ -14,7 +14,9 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// scheme says how the lab asks a port.
+// This file sends the lab's own requests to a published port. It has no state.
+
+// scheme is the protocol in which the lab asks a port.
 type scheme string
 
 const (
@@ -56,6 +58,7 @@ func (constant) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// get sends a GET request as a user's browser would, but follows no redirect.
 func (dial dialer) get(ctx context.Context, url string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -75,7 +78,7 @@ func (dial dialer) get(ctx context.Context, url string) (*http.Response, error) 
 	return transport.RoundTrip(request)
 }
 
-// askPort is an asker.
+// askPort is the asker of a real run. If a port doesn't speak HTTP, it finds out whether the port accepts connections.
 func (dial dialer) askPort(ctx context.Context, endpoint string, how scheme, path string) application.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -97,7 +100,7 @@ func (dial dialer) askPort(ctx context.Context, endpoint string, how scheme, pat
 	}
 	defer conn.Close()
 
-	// The proxy of the engine accepts each connection, and closes it at once if the container refuses it.
+	// The proxy of the Docker daemon accepts each connection, and closes it at once if the container refuses it.
 	_ = conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 	if _, err := conn.Read(make([]byte, 1)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return application.Closed

@@ -2,16 +2,18 @@ package watch
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/internal/sets"
 )
 
-// This file judges the requests that a container sends by itself. A connection can be alive although its consumer is dead: after the loss
-// of Redis, Celery 5.2 connects again and sends heartbeats, but no BRPOP. So a service that has asked for work must ask again.
+// This file learns the asks of a container, and checks that they come again after a heal. A connection can be alive although its consumer
+// is dead: after the loss of Redis, Celery 5.2 reconnects and sends heartbeats, but no BRPOP. Only tolerateUnsent changes any state, in the
+// container's `messages`.
 
-// usualAsks returns the requests that a container sends by itself. Those between the replicas of one service depend on their roles.
+// usualAsks returns the asks for the baseline: the requests that a container has repeated since before `half`. It leaves out those between
+// the replicas of one service, which depend on their roles.
 func (c *container) usualAsks(half, now time.Time) (asks []application.Ask) {
 	for _, e := range c.sortedExchanges() {
 		m := c.messages[e]
@@ -19,11 +21,11 @@ func (c *container) usualAsks(half, now time.Time) (asks []application.Ask) {
 			continue
 		}
 
-		if m.asked.regular(now) && m.asked.first.Before(half) && e.server != c.state.Service {
-			ask := application.Ask{Server: e.server, Message: e.message, Shape: e.shape, Every: m.asked.gap, Waits: m.waits}
-			ask.Command = m.command
-			ask.ForWork = m.idleAt.After(half)
-			asks = append(asks, ask)
+		if m.asked.regular(now) && m.asked.first.Before(half) && e.server != c.service {
+			asks = append(asks, application.Ask{
+				Server: e.server, Message: e.message, Shape: e.shape, Command: m.command,
+				Every: m.asked.gap, Waits: m.waits, ForWork: m.idleAt.After(half),
+			})
 		}
 	}
 	return asks
@@ -55,33 +57,34 @@ func (c *container) extendedAsks(known []application.Ask, tapped bool, now time.
 	return asks
 }
 
-// excuseUnsent deals with the asks that a container has never sent in this copy, as excuseUnused does with connections.
-func (c *container) excuseUnsent() {
+// tolerateUnsent ends the wait for the asks of the baseline that a container has never sent in this copy, even before the first fault.
+func (c *container) tolerateUnsent() {
 	for _, ask := range c.usual.Asks {
 		request := c.request(ask)
-		request.excused = c.askedInThisCopy(ask).count == 0
+		request.tolerated = c.askedInThisCopy(ask).count == 0
 		request.standingBefore = request.standing
 	}
 }
 
-// asksForWork returns those asks of a container that must come again. Without the messages, the lab cannot tell.
-func (c *container) asksForWork(tapped bool) []application.Ask {
-	if !tapped {
+// asksForWork returns the asks that must come again after a heal. There are none if the lab can't see the messages.
+func (f fleet) asksForWork(c *container) []application.Ask {
+	if !f.tapped() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(c.usual.Asks), func(ask application.Ask) bool { return !ask.ForWork || c.request(ask).excused })
+	return sets.Filter(c.usual.Asks, func(ask application.Ask) bool { return ask.ForWork && !c.request(ask).tolerated })
 }
 
-// judgeAsks waits until a container asks for work again. Under the load, it may be too busy for that.
-func (c *container) judgeAsks(m moment) (missing string, overdue trouble) {
+// checkAsks says which ask for work a container hasn't sent again, and returns a trouble if that is overdue. It checks only in a quiet
+// wait, because under the load a worker may be too busy to ask.
+func (c *container) checkAsks(m moment) (missing string, overdue trouble) {
 	if !m.isQuiet() {
 		return "", trouble{}
 	}
 
-	for _, ask := range c.asksForWork(m.tapped) {
+	for _, ask := range m.asksForWork(c) {
 		// A slow timer is not worth a wait after each fault. It is missed when it is overdue, or at the end of the run.
-		awaited := m.fault == 0 || (m.concerns(c) && ask.Every <= m.bound/3)
-		since := c.looked.Add(-silenceMax(ask.Every))
+		awaited := m.fault == 0 || (m.concerns(c) && ask.Every <= m.timeLimit/3)
+		since := c.polled.Add(-silenceMax(ask.Every))
 		if awaited {
 			since = later(since, m.since.Add(steady))
 		}
@@ -90,7 +93,7 @@ func (c *container) judgeAsks(m moment) (missing string, overdue trouble) {
 		}
 
 		missing = "has not sent " + ask.Message + " again"
-		if c.looked.After(m.signLimit(c).Add(2 * ask.Every)) {
+		if c.polled.After(m.signDeadline(c).Add(2 * ask.Every)) {
 			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
 				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
 			if ask.Shape != 0 {
@@ -112,8 +115,8 @@ func (f fleet) hasAsked(c *container, ask application.Ask, since time.Time) bool
 				continue
 			}
 
-			hasNewRole := (!client.isUsual(e) || m.excused) && (client == c || e.server == ask.Server)
-			isPeer := client.state.Service == c.state.Service && f.isServer(c) && !ask.Waits
+			hasNewRole := (!client.isUsual(e) || m.tolerated) && (client == c || e.server == ask.Server)
+			isPeer := client.service == c.service && f.isServer(c) && !ask.Waits
 			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
 				return true
 			}
@@ -122,20 +125,17 @@ func (f fleet) hasAsked(c *container, ask application.Ask, since time.Time) bool
 	return f.isReplaced(c, ask, since)
 }
 
-// ceasedAsks returns a suspicion for each other periodic request that has ceased. A client may rightly do without a heartbeat.
+// ceasedAsks returns a suspicion for each ask that isn't for work, and has ceased. A client may rightly do without a heartbeat.
 func (c *container) ceasedAsks(m moment) (all []suspicion) {
 	for _, ask := range c.usual.Asks {
-		since := c.looked.Add(-max(silenceMax(ask.Every), m.bound/2))
-		if ask.ForWork || c.request(ask).excused || m.hasAsked(c, ask, since) {
+		since := c.polled.Add(-max(silenceMax(ask.Every), m.timeLimit/2))
+		if ask.ForWork || c.request(ask).tolerated || m.hasAsked(c, ask, since) {
 			continue
 		}
 
 		text := fmt.Sprintf("no longer sends %s to %s, as it does repeatedly without faults; "+
 			"if this is scheduled work, add an `eventually` invariant to check it", ask.Message, ask.Server)
-		s := suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}}
-		if !slices.Contains(all, s) { // several shapes have one name
-			all = append(all, s)
-		}
+		all = sets.Union(all, []suspicion{{Container: c.name, Text: text}}) // several shapes have one name
 	}
 	return all
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"regexp"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -13,13 +12,13 @@ import (
 	"raftlab/chaos/internal/wire/burst"
 )
 
-// This file gives package burst the project, and records what it has found.
+// This file runs the fault `burst`, for which package burst sends many requests at once. It changes the bursts, draws request ids, and
+// reports a failure or a suspicion to the findings.
 
-// bursts is what the Watch knows of them. Watch.mu guards it.
+// bursts is what the bursts of a run have left behind.
 type bursts struct {
-	inForce   bool
 	requests  int   // of all so far
-	caughtUp  []int // see application.Record
+	caughtUp  []int // the numbers of those after which the application has caught up
 	lockedOut bool  // the application refuses the load since the latest fault, so no recovery waits for the load
 }
 
@@ -27,73 +26,58 @@ var errOneAtATime = errors.New("the load has one client, so its requests must no
 
 // Burst executes the fault `burst` in place of the usual load. Call it between Strike and Healed.
 func (w *Watch) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
-	if w.clients == 1 {
+	if w.workload.clients == 1 {
 		return burst.Result{}, errOneAtATime
 	}
-	w.pauseLoad(ctx)
-	defer w.resumeLoad()
+	w.workload.pause(ctx)
+	defer w.workload.resume()
 
 	ctx, cancel := w.UntilBroken(ctx)
 	defer cancel()
-	c := &crowd{w: w, giveUp: cancel, free: map[*load][]*client{}, lists: map[*invariant]bool{}}
+	c := &burstClients{environment: w.environment, workload: w.workload, invariants: w.invariants, fleet: w.fleet,
+		giveUp: cancel, free: map[*load][]*client{}, lists: map[*invariant]bool{}}
 	defer c.close()
 
-	w.mu.Lock()
-	w.bursts.inForce = true
-	strikes := w.strikes
-	beganAlone := w.striking == 1
-	config := burst.Config{Limits: limits, Commands: len(w.system.Load), Bound: w.bound}
-	config.ShowsBacklog = slices.ContainsFunc(w.invariants, func(i *invariant) bool { return i.Eventually })
-	w.mu.Unlock()
+	w.lock()
+	t := w.timeline
+	t.bursting = true
+	faults := t.faults
+	beganAlone := t.activeFaults == 1
+	config := burst.Config{Limits: limits, Commands: len(w.system.Load), Bound: t.timeLimit}
+	config.ShowsBacklog = slices.ContainsFunc(w.invariants.all, func(i *invariant) bool { return i.Eventually })
+	w.unlock()
 
 	result := burst.Run(ctx, c, config)
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.bursts.inForce = false
-	if !beganAlone || w.strikes != strikes { // the other fault may have kept the application behind
+	w.lock()
+	defer w.unlock()
+	t.bursting = false
+	if !beganAlone || t.faults != faults { // the other fault may have kept the application behind
 		result.Outcome = burst.Undecided
 	}
 
-	verdict := judgeBurst(number, result, w.loads[0].Service, time.Now())
-	w.bursts.note(number, result.Outcome)
-	w.suspicions = append(w.suspicions, verdict.suspicions...)
-	if verdict.failed() {
-		w.recoveries = append(w.recoveries, verdict.recovery)
-		w.breakOff()
-	}
+	w.bursts.report(number, result, w.workload.loads[0].Service, w.findings)
 	return result, nil
 }
 
-// whole stands in the place of a container.
+// whole takes the place of a container's name in a finding about the application as a whole.
 const whole = "the application"
 
-// burstVerdict is a failed recovery, a suspicion, or neither.
-type burstVerdict struct {
-	recovery
-	suspicions suspicions
-}
-
-// judgeBurst blames a lag on the service of the load.
-func judgeBurst(number int, result burst.Result, service string, now time.Time) (v burstVerdict) {
+// report records the result of a burst. It blames a lag on the service of the load.
+func (b *bursts) report(number int, result burst.Result, service string, to *findings) {
 	switch result.Outcome {
-	case burst.StaysBehind:
-		behind := application.Trouble{Service: service, Container: whole, Symptom: application.Behind, Detail: result.Lag()}
-		v.recovery = recovery{wait: wait{fault: number, since: now}, troubles: []trouble{{behind, now}}}
-
-	case burst.LockedOut:
-		v.suspicions.add(number, whole, "still rate-limits the load minutes after a burst; this may be a quota, or a "+
-			"limiter that leaked its slots; raise the quota, or set --not-promised burst")
-	}
-	return v
-}
-
-func (b *bursts) note(number int, outcome burst.Outcome) {
-	switch outcome {
 	case burst.CaughtUp:
 		b.caughtUp = append(b.caughtUp, number)
+
+	case burst.StaysBehind:
+		now := time.Now()
+		behind := trouble{Service: service, Container: whole, Symptom: application.Behind, Detail: result.Lag(), since: now}
+		to.conclude(recovery{fault: number, since: now, troubles: []trouble{behind}})
+
 	case burst.LockedOut:
 		b.lockedOut = true
+		to.suspect(number, whole, "still rate-limits the load minutes after a burst; this may be a quota, or a "+
+			"limiter that leaked its slots; raise the quota, or set --not-promised burst")
 	}
 }
 
@@ -102,77 +86,79 @@ func (b *bursts) note(number int, outcome burst.Outcome) {
 var breakdown = regexp.MustCompile(`(?i)(status|error|code|http|http/[\d.]+)\W+5\d\d\b|\b5\d\d (internal|server|service|bad|gateway)|` +
 	`timed? ?out|deadline|did not end|connection (refused|reset)|exit code (7|28|52|56|124)\b`)
 
-// excuseRefusal locks a load out that still fails after a burst, unless the application has broken down. The burst may have used up a
-// stock, which no control shows, because that gets fewer requests.
-func (b *bursts) excuseRefusal(l *load, a wait, serverErred bool) (found suspicions) {
-	isRefused := l.failed.After(a.limit) && !breakdown.MatchString(l.problem) && !serverErred
+// tolerateRefusal marks the load as locked out if it still fails after a burst, though not with a server error. The burst may have used up a
+// stock, which the control can't show, because it gets fewer requests.
+func (b *bursts) tolerateRefusal(l *load, a wait, serverErred bool, found *findings) {
+	isRefused := l.failed.After(a.deadline) && !breakdown.MatchString(l.problem) && !serverErred
 	if b.requests > 0 && isRefused && !b.lockedOut {
 		b.lockedOut = true
-		found.add(a.fault, whole, "still rejects the load after a burst, though not with a server error; the burst may have used up a stock or a "+
+		found.suspect(a.fault, whole, "still rejects the load after a burst, though not with a server error; the burst may have used up a stock or a "+
 			"quota; raise that, or set --not-promised burst")
 	}
-	return found
 }
 
-// crowd implements burst.Application.
-type crowd struct {
-	w      *Watch
+// burstClients is the clients of one burst, and implements burst.Application. Its exported methods acquire the lock.
+type burstClients struct {
+	*environment
+	workload   *workload
+	invariants *invariantChecker
+	fleet      *fleet
+
 	giveUp context.CancelFunc
-	free   map[*load][]*client // Watch.mu guards it
+	free   map[*load][]*client
 	lists  map[*invariant]bool // it has printed several lines, so a single number is an id, and no count
 }
 
 // Prepare opens shells, which takes longer in containers than most requests do.
-func (c *crowd) Prepare(ctx context.Context, requests int) {
-	for _, l := range c.w.loads {
-		for len(c.free[l])*len(c.w.system.Load) < requests*len(l.commands) {
+func (c *burstClients) Prepare(ctx context.Context, requests int) {
+	for _, l := range c.workload.loads {
+		for len(c.free[l])*len(c.system.Load) < requests*len(l.commands) {
 			shell, err := l.twin.Open(ctx)
 			if err != nil {
 				return // the request tries again, and reports it
 			}
-			c.release(&client{w: c.w, load: l, shell: shell})
+			c.release(&client{workload: c.workload, load: l, shell: shell})
 		}
 	}
 }
 
-func (c *crowd) Request(ctx context.Context) string {
-	w := c.w
-	w.mu.Lock()
-	command := w.system.Load[w.bursts.requests%len(w.system.Load)]
-	w.bursts.requests++
-	w.ids.last++
-	id := w.ids.last
+// Request runs the next command of the load, and says how it has failed.
+func (c *burstClients) Request(ctx context.Context) string {
+	wl := c.workload
+	c.lock()
+	command := c.system.Load[wl.bursts.requests%len(c.system.Load)]
+	wl.bursts.requests++
+	id := wl.ids.next()
 	client := c.take(command.Service)
-	w.mu.Unlock()
+	c.unlock()
 
 	defer c.release(client)
-	w.listener.BeginRequest(command.Request, id)
-	_, problem := client.request(ctx, command, strconv.FormatInt(id, 10))
-	w.listener.EndRequest(id, problem == "")
+	_, problem := client.tracedRequest(ctx, command, id)
 	return problem
 }
 
-// take needs Watch.mu.
-func (c *crowd) take(service string) *client {
-	l := c.w.loadOf(service)
+// take returns a free client for the load beside a service.
+func (c *burstClients) take(service string) *client {
+	l := c.workload.loadOf(service)
 	free := c.free[l]
 	if len(free) == 0 {
-		return &client{w: c.w, load: l}
+		return &client{workload: c.workload, load: l}
 	}
 
 	c.free[l] = free[:len(free)-1]
 	return free[len(free)-1]
 }
 
-func (c *crowd) release(client *client) {
-	c.w.mu.Lock()
-	defer c.w.mu.Unlock()
+// release frees a client. It acquires the lock.
+func (c *burstClients) release(client *client) {
+	c.lock()
+	defer c.unlock()
 	c.free[client.load] = append(c.free[client.load], client)
 }
 
-func (c *crowd) close() {
+func (c *burstClients) close() {
 	var closing sync.WaitGroup
-	for _, l := range c.w.loads {
+	for _, l := range c.workload.loads {
 		for _, client := range c.free[l] {
 			closing.Go(func() { client.Close() })
 		}
@@ -180,18 +166,19 @@ func (c *crowd) close() {
 	closing.Wait()
 }
 
-// Backlog returns the largest one. It also ends the burst if a container has ended for good, because no wait would help.
-func (c *crowd) Backlog(ctx context.Context) (size int, known bool) {
-	c.w.mu.Lock()
-	if slices.ContainsFunc(c.w.running(), func(c *container) bool { return c.isDown() && !c.struck }) {
+// Backlog returns the size of the largest backlog that an invariant in `eventually` shows. It also ends the burst if a container has exited
+// for good, because no wait would help.
+func (c *burstClients) Backlog(ctx context.Context) (size int, known bool) {
+	c.lock()
+	if c.fleet.any((*container).hasExitedByItself) {
 		c.giveUp()
 	}
-	c.w.mu.Unlock()
+	c.unlock()
 
 	known = true
-	for _, i := range c.w.invariants {
+	for _, i := range c.invariants.all {
 		if i.Eventually {
-			found := c.w.try(ctx, i)
+			found := c.invariants.try(ctx, i)
 			known = known && found.ran
 			size = max(size, c.sizeOf(i, found.output))
 		}
@@ -200,7 +187,7 @@ func (c *crowd) Backlog(ctx context.Context) (size int, known bool) {
 }
 
 // sizeOf reads an output that lists or counts the work that is not done.
-func (c *crowd) sizeOf(i *invariant, output string) int {
+func (c *burstClients) sizeOf(i *invariant, output string) int {
 	if output == "" {
 		return 0
 	}
@@ -213,15 +200,16 @@ func (c *crowd) sizeOf(i *invariant, output string) int {
 	return len(lines)
 }
 
-func (c *crowd) IdleSince(t time.Time) bool {
-	c.w.mu.Lock()
-	defer c.w.mu.Unlock()
+// IdleSince reports whether each worker that polls quickly has found its queue empty since a time.
+func (c *burstClients) IdleSince(t time.Time) bool {
+	c.lock()
+	defer c.unlock()
 
-	for _, worker := range c.w.running() {
-		for _, ask := range worker.asksForWork(c.w.tapped()) {
-			isQuick := ask.Every <= c.w.bound/3
-			// A look dates all that it finds, so the first one after t may have older messages.
-			isBusy := worker.request(ask).idleAt.Before(t.Add(lookEvery)) && !c.w.isReplaced(worker, ask, t)
+	for _, worker := range c.fleet.running() {
+		for _, ask := range c.fleet.asksForWork(worker) {
+			isQuick := ask.Every <= c.workload.timeline.timeLimit/3
+			// A poll dates all that it finds, so the first one after t may have older messages.
+			isBusy := worker.request(ask).idleAt.Before(t.Add(pollEvery)) && !c.fleet.isReplaced(worker, ask, t)
 			if isQuick && isBusy {
 				return false
 			}

@@ -2,7 +2,6 @@ package watch
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -13,12 +12,15 @@ import (
 	"raftlab/internal/sets"
 )
 
+// This file follows the TCP connections of a container, and checks after a heal that those of the baseline are in use again. It changes
+// the traffic of the polled container and of its clients, and notes in the timeline when a link is new. The check may add a suspicion.
+
 // traffic is what the lab knows about the connections of a container.
 type traffic struct {
-	links    []*link                          // to other services, sorted
-	sockets  map[socket]containers.Connection // at the latest poll
-	polled   time.Time
-	unlinked error // of the latest poll
+	links       []*link                          // to other services, sorted
+	sockets     map[socket]containers.Connection // at the latest poll
+	socketsRead time.Time
+	socketsErr  error // of the latest poll
 }
 
 // socket identifies a connection at one of its ends.
@@ -28,16 +30,16 @@ type socket struct {
 	port, clientPort int
 }
 
-// link is the connections of a container to one port of a service. It uses them if it opens one, or if bytes cross one.
+// link is all connections of a container to one port of a service. The link is used when a connection opens, or bytes cross one.
 type link struct {
 	server string
 	port   int
 
-	uses     usage
-	standing usage         // only the bytes on a connection that was open at the poll before
-	firstAge time.Duration // of the process, at the first use
-	back     time.Time     // the first use after the latest heal
-	excused  bool          // this run does not wait for it, and reports a suspicion instead
+	uses      usage
+	standing  usage         // only the bytes on a connection that was open at the poll before
+	firstAge  time.Duration // of the process, at the first use
+	back      time.Time     // the first use after the latest heal
+	tolerated bool          // this run does not wait for it, and reports a suspicion instead
 
 	open       bool      // a connection is established
 	openSince  time.Time // without a break
@@ -63,7 +65,7 @@ func (l *link) usage(habit application.Habit) usage {
 	return l.uses
 }
 
-// link returns the link to a port, and adds it if it is new. It needs w.mu.
+// link returns the link to a port, and adds it if it is new.
 func (c *container) link(server string, port int) *link {
 	i, found := slices.BinarySearchFunc(c.links, link{server: server, port: port}, func(l *link, wanted link) int {
 		return cmp.Or(cmp.Compare(l.server, wanted.server), cmp.Compare(l.port, wanted.port))
@@ -74,37 +76,9 @@ func (c *container) link(server string, port int) *link {
 	return c.links[i]
 }
 
+func (c *container) linkOf(habit application.Habit) *link { return c.link(habit.Server, habit.Port) }
+
 func (l *link) heldSince(t time.Time) bool { return l.open && l.openSince.Before(t) }
-
-// lookAtConnections reads the sockets of a container. One without an address shares those of another.
-func (w *Watch) lookAtConnections(ctx context.Context, c *container) {
-	if c.state.Paused {
-		return
-	}
-
-	var connections []containers.Connection
-	var listening []int
-	var err error
-	if c.state.Running && len(c.state.Addresses) > 0 {
-		connections, err = w.inside.Connections(ctx, c.name)
-		if err == nil {
-			listening, err = w.inside.Listening(ctx, c.name)
-		}
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	c.unlinked = err
-	if err != nil {
-		return
-	}
-
-	if c.noteListeners(listening) {
-		w.showsSign(c, !c.polled.IsZero())
-	}
-	c.noteConnections(connections, w.fleet, &w.timeline, time.Now())
-	w.suspicions = slices.DeleteFunc(w.suspicions, suspicion.cleared)
-}
 
 // noteConnections compares the connections of a container with those of the last poll. A short connection stays in the table of the end
 // that has closed it first, so the table of a server also shows what its clients did.
@@ -115,7 +89,7 @@ func (c *container) noteConnections(connections []containers.Connection, f fleet
 
 	for _, connection := range connections {
 		peer := f.containerAt(connection.Peer)
-		if peer == nil || peer.state.Service == c.state.Service {
+		if peer == nil || peer.service == c.service {
 			continue
 		}
 		id := socket{connection.Peer, connection.Accepted, connection.Port, connection.ClientPort}
@@ -124,19 +98,19 @@ func (c *container) noteConnections(connections []containers.Connection, f fleet
 
 		if connection.Accepted {
 			if !known && !connection.Open {
-				peer.noteUse(peer.link(c.state.Service, connection.Port), t, c.polled, now)
+				peer.noteUse(peer.link(c.service, connection.Port), t, c.socketsRead, now)
 			}
 			continue
 		}
-		l := c.link(peer.state.Service, connection.Port)
+		l := c.link(peer.service, connection.Port)
 		open[l] = open[l] || connection.Open
 		kept[l] = kept[l] || (before.Open && connection.Open)
 		hasGrown := connection.Bytes > before.Bytes
 		if !known || hasGrown {
-			c.noteUse(l, t, c.polled, now)
+			c.noteUse(l, t, c.socketsRead, now)
 		}
 		if hasGrown && before.Open && connection.Open {
-			l.standing.note(t, c.polled, now)
+			l.standing.note(t, c.socketsRead, now)
 		}
 	}
 
@@ -150,13 +124,13 @@ func (c *container) noteConnections(connections []containers.Connection, f fleet
 		l.open = open[l]
 	}
 	c.sockets = sockets
-	c.polled = now
+	c.socketsRead = now
 }
 
 // noteUse notes that the container has used a link since the poll at `after`.
 func (c *container) noteUse(l *link, t *timeline, after, now time.Time) {
 	if l.uses.count == 0 {
-		t.novelty = now
+		t.lastNews = now
 		if !after.IsZero() { // otherwise the connection may be much older
 			l.firstAge = now.Sub(c.state.Started)
 		}
@@ -176,61 +150,65 @@ func (u *usage) note(t *timeline, after, now time.Time) {
 	}
 }
 
-// silenceMax returns for how long a container may leave out what it does with this period.
+// silenceMax returns the longest pause that is normal for something with this period.
 func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
 
-// judgeConnections waits until the container uses each connection again that it used again and again without faults. One that only the
-// load uses is rightly idle while the load pauses, or fails before it gets there. The load has a check of its own.
-// The second result has the links for which the run should wait no more.
-func (c *container) judgeConnections(m moment) (found condition, excused []suspicion) {
+// checkConnections says whether the container has again used each connection that it uses regularly without faults. One that only the load
+// uses is rightly idle while the load is paused, or fails before it gets there; the load has a check of its own. A link that another replica
+// may have taken over is only reported as a suspicion, and is then tolerated.
+func (c *container) checkConnections(m moment, report *findings) (found condition) {
 	for _, habit := range c.usual.Habits {
-		l := c.link(habit.Server, habit.Port)
-		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused {
+		l := c.linkOf(habit)
+		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.tolerated {
 			continue
 		}
 
 		uses := l.usage(habit)
+		inTime := c.polled.Sub(uses.last) <= silenceMax(habit.Every)
 		if habit.Loaded && m.loadFails {
-			found.skipped = found.skipped || c.looked.Sub(uses.last) > silenceMax(habit.Every)
+			found.skipped = found.skipped || !inTime
 			continue
 		}
+
 		from := later(m.since, m.quiet)
-		isStruck := c.hit || m.hasHitServer(l)
-		isQuick := habit.Every <= m.bound/3 // a slow timer on another link is missed when it is overdue
-		awaited := isStruck || m.concerns(c) && isQuick || m.fault == 0
-		servesLoad := habit.Loaded && m.onDemand && !uses.after.Before(from) // the wait without the load follows
-		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
+		isHit := c.hit || m.hasHitServer(l)
+		isQuick := habit.Every <= m.timeLimit/3 // a slow timer on another link is missed when it is overdue
+		awaited := isHit || m.concerns(c) && isQuick || m.fault == 0
+		servesLoad := habit.Loaded && m.onDemand() && !uses.after.Before(from) // the wait without the load follows
 		if inTime && (!awaited || uses.since(from) || servesLoad) {
-			if habit.Held && isStruck { // a slow timer on another link is no time of recovery
+			if habit.Held && isHit { // a slow timer on another link is no time of recovery
 				found.since = later(found.since, l.back)
 			}
 			continue
 		}
 
 		// The requests of the load may all go to another replica.
-		lately := later(from, c.looked.Add(-silenceMax(habit.Every)-steady))
+		lately := later(from, c.polled.Add(-silenceMax(habit.Every)-steady))
 		if m.takenOver(c, habit, lately, habit.Loaded) {
 			continue
 		}
 
 		found.missing = "has not used " + habit.String() + " again"
 		switch {
-		case c.looked.Before(m.signLimit(c).Add(2 * habit.Every)):
-		case habit.Loaded && c.looked.Sub(m.asked) < min(m.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
+		case c.polled.Before(m.signDeadline(c).Add(2 * habit.Every)):
+		case habit.Loaded && c.polled.Sub(m.waitBegan) < min(m.timeLimit, timeLimitMin)+2*habit.Every:
+			// The load may have paused until this wait.
 		case m.isServer(c) && m.takenOver(c, habit, lately, true):
-			excused = append(excused, c.excuse(l, m.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
-				"either its clients prefer that replica, or its consumer is dead; add an invariant in this service to find out"))
+			l.tolerated = true
+			report.suspect(m.fault, c.name, "no longer uses its connection to "+habit.String()+", but another replica does; "+
+				"either its clients prefer that replica, or its consumer is dead; add an invariant in this service to find out")
 		default:
 			found.trouble = c.disconnected(m, habit)
-			return found, excused
+			return found
 		}
 	}
-	return found, excused
+	return found
 }
 
+// disconnected returns the trouble of a container that no longer uses a connection of its baseline.
 func (c *container) disconnected(m moment, habit application.Habit) trouble {
-	if c.unlinked != nil {
-		blind := unseen(c.unlinked)
+	if c.socketsErr != nil {
+		blind := unseen(c.socketsErr)
 		return c.trouble(blind.symptom, blind.detail, m.groupBegan)
 	}
 
@@ -254,9 +232,9 @@ func (f fleet) takenOver(c *container, habit application.Habit, since time.Time,
 			}
 
 			theirs, known := client.usual.Habit(l.server, l.port)
-			isReplica := client != c && client.state.Service == c.state.Service && l.server == habit.Server
+			isReplica := client != c && client.service == c.service && l.server == habit.Server
 			wasStandby := theirs.Every == 0
-			hasNewRole := !known && (client == c || l.server == c.state.Service)
+			hasNewRole := !known && (client == c || l.server == c.service)
 			if hasNewRole || (isReplica && (wasStandby || byAnyReplica)) {
 				return true
 			}
@@ -265,7 +243,8 @@ func (f fleet) takenOver(c *container, habit application.Habit, since time.Time,
 	return false
 }
 
-// lostClients returns the field of a trouble. A subscription or a blocking read is no echo of any call.
+// lostClients returns the services that have stopped calling a container whose own traffic has ceased, because they may be the cause: see
+// application.Trouble. A subscription or a blocking read depends on no caller.
 func (f fleet) lostClients(c *container, t application.Trouble) (services []string) {
 	isSilent := t.Sign != nil && (t.Symptom == application.Disconnected || t.Symptom == application.Stalls)
 	if !isSilent {
@@ -278,10 +257,10 @@ func (f fleet) lostClients(c *container, t application.Trouble) (services []stri
 
 	for _, client := range f.running() {
 		for _, habit := range client.usual.Habits {
-			callsByItself := habit.Server == c.state.Service && habit.Every > 0 && !habit.Loaded
-			last := client.link(habit.Server, habit.Port).usage(habit).last
-			if callsByItself && c.looked.Sub(last) > silenceMax(habit.Every) {
-				services = sets.Union(services, []string{client.state.Service})
+			callsByItself := habit.Server == c.service && habit.Every > 0 && !habit.Loaded
+			last := client.linkOf(habit).usage(habit).last
+			if callsByItself && c.polled.Sub(last) > silenceMax(habit.Every) {
+				services = sets.Union(services, []string{client.service})
 			}
 		}
 	}

@@ -9,98 +9,89 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file is for the control of a hunt: a copy that gets no faults, and shows what the project does by its age alone.
+// This file runs the control of a hunt: a copy that gets no faults, and shows what the project does by its age alone. It sets the workload's
+// pace and the timeline's `resting`, and restarts the measurement of the links under the load.
 
 // Age returns what the copy has been through.
 func (w *Watch) Age() application.Age {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.age()
+	w.lock()
+	defer w.unlock()
+	return w.workload.age()
 }
 
-func (w *Watch) age() application.Age {
-	requests := int(w.ids.last%idsMax) - w.bursts.requests // with those of a burst, the control would be overloaded too
-	return application.Age{Lived: time.Since(w.began), Loaded: w.loadedFor(time.Now()), Requests: requests}
-}
-
-// Reach lets the copy become so old, and then executes the load and the invariants, as a recovery does. It returns the baseline with all
-// that the copy has shown, and its age at that moment. The baseline is nil if something does not work; Settle then says what.
+// Reach lets the copy become so old, and then runs the load and the invariants, as a recovery does. It returns the baseline with all that
+// the copy has shown, and its age at that moment. The baseline is nil if something doesn't work; Settle then says what.
 func (w *Watch) Reach(ctx context.Context, age application.Age) (*application.Baseline, application.Age) {
 	hasFailed := func(c *container) bool {
-		return c.isDown() || c.crash.Symptom != "" || c.symptom != "" && time.Since(c.troubleSince) > w.bound && !w.isOutside(c)
+		isOverdue := c.symptom != "" && time.Since(c.troubleSince) > w.timeline.timeLimit && !w.fleet.isOutside(c)
+		return c.isDown() || c.crash.Symptom != "" || isOverdue
 	}
 	progress := w.Age()
 	w.until(ctx, func() bool {
-		w.resting = true
-		w.restsUntil = age
-		if w.age().Requests > progress.Requests {
-			progress = w.age()
+		w.timeline.resting = true
+		w.workload.restsUntil = age
+		current := w.workload.age()
+		if current.Requests > progress.Requests {
+			progress = current
 		}
-		loadHangs := w.requests > 0 && w.age().Lived-progress.Lived > w.bound
-		return w.age().Covers(age) || loadHangs || slices.ContainsFunc(w.running(), hasFailed)
+		loadHangs := w.workload.inFlight > 0 && current.Lived-progress.Lived > w.timeline.timeLimit
+		return current.Covers(age) || loadHangs || w.fleet.any(hasFailed)
 	})
-	if len(w.sureDifferences(nil, nil)) > 0 { // only time tells a missing write from one that is on its way
-		sleep.For(ctx, workTime(w.baseline.Steps))
+	if len(w.work.sureDifferences(nil, nil)) > 0 { // only time tells a missing write from one that is on its way
+		sleep.For(ctx, workTime(w.fleet.baseline.Steps))
 	}
-	works := w.exerciseLoad(ctx)
+	works := w.workload.exercise(ctx)
 
 	// A symptom may be a single slow answer, or the beginning of a failure.
 	w.until(ctx, func() bool {
-		hasSymptom := func(c *container) bool { return c.symptom != "" && !w.isOutside(c) }
-		works = works && !slices.ContainsFunc(w.running(), hasFailed)
-		return !works || !slices.ContainsFunc(w.running(), hasSymptom)
+		hasSymptom := func(c *container) bool { return c.symptom != "" && !w.fleet.isOutside(c) }
+		works = works && !w.fleet.any(hasFailed)
+		return !works || !w.fleet.any(hasSymptom)
 	})
 
-	w.mu.Lock()
-	reached := w.age()
-	baseline := w.extended(w.baseline, time.Now())
-	w.mu.Unlock()
+	w.lock()
+	reached := w.workload.age()
+	baseline := w.learner.extended(w.fleet.baseline, time.Now())
+	w.unlock()
 	if !works {
 		return nil, reached
 	}
 
-	w.pauseLoad(ctx)
-	defer w.resumeLoad()
-	w.awaitEventually(ctx, false)
-	w.checkAlways(ctx)
-	if ctx.Err() != nil || w.broken.Err() != nil {
+	w.workload.pause(ctx)
+	defer w.workload.resume()
+	w.invariants.checkAll(ctx)
+	if ctx.Err() != nil || w.Broken() {
 		return nil, reached
 	}
 	return baseline, reached
 }
 
-// exerciseLoad runs the load until it has used each connection that it should keep busy, or until that is overdue. It reports whether the
+// exercise runs the load until it has used each connection that it should keep busy, or until that is overdue. It reports whether the
 // load works.
-func (w *Watch) exerciseLoad(ctx context.Context) (works bool) {
+func (wl *workload) exercise(ctx context.Context) (works bool) {
 	began := time.Now()
 	a := wait{since: began}
 
-	w.mu.Lock()
-	w.resting = false
-	a.limit = began.Add(w.bound)
-	for _, c := range w.running() {
+	wl.lock()
+	wl.timeline.resting = false
+	a.deadline = began.Add(wl.timeline.timeLimit)
+	for _, c := range wl.fleet.running() {
 		for _, l := range c.links {
 			l.standing.loaded = rhythm{first: began, last: began, count: min(l.standing.loaded.count, 1)} // the rest was no gap
 		}
 	}
-	w.mu.Unlock()
+	wl.unlock()
 
 	awaitsUse := func(c *container) bool {
 		return slices.ContainsFunc(c.usual.Habits, func(h application.Habit) bool {
-			isUsed := c.link(h.Server, h.Port).standing.loaded.last.After(began)
+			isUsed := c.linkOf(h).standing.loaded.last.After(began)
 			return h.Loaded && !isUsed && time.Since(began) <= silenceMax(h.Every)
 		})
 	}
-	w.until(ctx, func() bool {
-		works = true
-		for _, l := range w.loads {
-			found, troubles := w.judgeLoad(l, a)
-			works = works && found.missing == ""
-			if len(troubles) > 0 {
-				return true
-			}
-		}
-		return works && !slices.ContainsFunc(w.running(), awaitsUse)
+	wl.until(ctx, func() bool {
+		var troubles []trouble
+		works, troubles = wl.checkAll(a)
+		return len(troubles) > 0 || works && !wl.fleet.any(awaitsUse)
 	})
 	return works
 }

@@ -14,10 +14,11 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// This file knows texts that prove a bug. They only sharpen a verdict: any other exit is a question until the project declares it.
+// This file recognizes the last lines with which a runtime reports a bug. It has no state. These texts only sharpen a verdict: any other
+// exit makes the run UNKNOWN until the project declares it.
 
-// The last words with which a runtime ends a process for a bug in it. A program may call panic or abort on purpose, as when its database is
-// down, so neither counts by itself. Nor does a lack of memory, which a fault may cause.
+// These match the reports with which native code is aborted for a bug. A program may call panic or abort on purpose, as when its database
+// is down, so neither counts by itself. Nor does a lack of memory, which a fault may cause.
 var (
 	nativeBug = regexp.MustCompile(`^(Assertion |SUMMARY: \w+Sanitizer)`)
 

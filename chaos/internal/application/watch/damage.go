@@ -13,7 +13,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file tells damage from other wrong data, so that a run can go on after it (fresh.go). Only a new id is a new failure.
+// This file tells damage from other wrong data, so that a run can go on after it (fresh.go). It changes only the damages.
 //
 // A fault hits the requests from the last check of the data before it, until the load pauses for the check after it. Wrong data is only
 // damage if all of this holds:
@@ -22,9 +22,16 @@ import (
 //  2. All services work again.
 //  3. Fresh requests are right. A worker that drops each job since the fault has lost only requests that were hit so far, and the next
 //     fault would get the blame for the rest.
+//
+// After that, only a new id is a new failure.
 
-// requestIDs are those that the requests of a run have had so far.
+// requestIDs is the range of ids that the requests of a run have had so far.
 type requestIDs struct{ first, last int64 }
+
+func (r *requestIDs) next() int64 {
+	r.last++
+	return r.last
+}
 
 var digits = regexp.MustCompile(`\d+`)
 
@@ -39,15 +46,24 @@ func (r requestIDs) in(text string) (ids []int64) {
 	return ids
 }
 
-// damages knows which requests a fault can have hit, and which are wrong. Watch.mu guards it.
+// damages knows which requests a fault can have hit, and which are wrong.
 type damages struct {
+	timeline *timeline
+	fleet    *fleet
+	ids      *requestIDs
+
 	early []earlyRequest // of the steady load, before the first fault
 
-	pausedID int64      // the last one before the latest check of the data
-	checked  checkpoint // zero before the first recovery
-	closed   bool       // the run is at its end, so no fresh request can follow
+	pausedID int64 // the last request before the latest check of the data
 
-	wrong    map[string][]int64 // by the name of the check
+	// The checkpoint is the end of the latest recovery. The faults before it can't hit the requests after it, nor the other way round.
+	checkedID     int64
+	checkedFaults int
+	checkedAt     time.Time // zero before the first recovery
+
+	closed bool // the run is at its end, so no fresh request can follow
+
+	wrong    map[string][]int64 // the ids that each check has found wrong
 	found    []damage
 	reported int // how many of them the hunt knows
 }
@@ -57,43 +73,39 @@ type earlyRequest struct {
 	began time.Time
 }
 
-// checkpoint is the end of a recovery. The faults before it cannot hit the requests after it, nor the other way round.
-type checkpoint struct {
-	lastID  int64
-	strikes int
-	at      time.Time
-}
-
+// damage is the wrong data that one check has found after one fault.
 type damage struct {
-	check, output string
-	trial         int
-	from, at      time.Time
+	application.Damage // without its times
+	from, at           time.Time
 
 	// Only for lost or doubled work.
 	trouble  trouble
 	recovery int // its index
 }
 
-// noteRequest follows the beginning of each request of the steady load.
-func (d *damages) noteRequest(id int64, t timeline, now time.Time) {
-	if t.firstFault.IsZero() {
-		d.early = append(d.early, earlyRequest{id, now})
+// noteRequest is called when a request of the steady load begins.
+func (d *damages) noteRequest(id int64) {
+	if !d.timeline.hadFault() {
+		d.early = append(d.early, earlyRequest{id, time.Now()})
 	}
 }
 
-func (d *damages) setCheckpoint(t timeline, now time.Time) {
-	d.checked = checkpoint{lastID: d.pausedID, strikes: t.strikes, at: now}
+// setCheckpoint is called at the end of a recovery.
+func (d *damages) setCheckpoint() {
+	d.checkedID = d.pausedID
+	d.checkedFaults = d.timeline.faults
+	d.checkedAt = time.Now()
 }
 
 // lastDoneID returns the last request that the latest faults cannot have hit. No check comes before the first fault, so there it is the
 // last one that has had the usual time for its work.
-func (d *damages) lastDoneID(m moment) (id int64) {
-	if !d.checked.at.IsZero() {
-		return d.checked.lastID
+func (d *damages) lastDoneID() (id int64) {
+	if !d.checkedAt.IsZero() {
+		return d.checkedID
 	}
 
 	for _, request := range d.early {
-		if m.firstFault.Sub(request.began) <= workTime(m.baseline.Steps) {
+		if d.timeline.firstFault.Sub(request.began) <= workTime(d.fleet.baseline.Steps) {
 			return request.id - 1
 		}
 		id = request.id
@@ -101,19 +113,19 @@ func (d *damages) lastDoneID(m moment) (id int64) {
 	return id
 }
 
-// scopeOf says which requests an output names.
-func (d *damages) scopeOf(output string, m moment) application.Scope {
-	namesNone := func(line string) bool { return len(m.ids.in(line)) == 0 }
-	if m.firstFault.IsZero() || slices.ContainsFunc(strings.Split(output, "\n"), namesNone) {
+// scopeOf says how the requests that an output names relate to the latest faults. It is empty if the lab can't tell.
+func (d *damages) scopeOf(output string) application.Scope {
+	namesNone := func(line string) bool { return len(d.ids.in(line)) == 0 }
+	if !d.timeline.hadFault() || slices.ContainsFunc(strings.Split(output, "\n"), namesNone) {
 		return ""
 	}
 
-	ids := m.ids.in(output)
-	areDone := slices.Min(ids) <= d.lastDoneID(m)
-	followsRecovery := m.strikes == d.checked.strikes
+	ids := d.ids.in(output)
+	areDone := slices.Min(ids) <= d.lastDoneID()
+	followsRecovery := d.timeline.faults == d.checkedFaults
 
 	switch {
-	case followsRecovery && slices.Max(ids) > d.lastDoneID(m):
+	case followsRecovery && slices.Max(ids) > d.lastDoneID():
 		return application.LaterRequests
 	case followsRecovery: // the damage may only have shown late
 		return ""
@@ -125,6 +137,7 @@ func (d *damages) scopeOf(output string, m moment) application.Scope {
 	return application.HitRequests
 }
 
+// remember notes that a check has found some requests wrong.
 func (d *damages) remember(check string, ids []int64) {
 	if d.wrong == nil {
 		d.wrong = map[string][]int64{}
@@ -132,12 +145,11 @@ func (d *damages) remember(check string, ids []int64) {
 	d.wrong[check] = append(d.wrong[check], ids...)
 }
 
-// explains reports whether a difference is of a request that its own check, or an invariant, has found wrong. The two checks of the work
-// do not excuse each other: a lost request may be done twice later.
+// explains reports whether a difference is of a request that its own check, or an invariant, has found wrong. The checks of lost and of
+// doubled work don't cover for each other: a lost request may be done twice later.
 func (d *damages) explains(difference tap.Difference) bool {
 	for check, ids := range d.wrong {
-		isOfWork := check == application.WorkIsDone || check == application.WorkIsDoneOnce
-		if slices.Contains(ids, difference.ID) && (!isOfWork || check == workCheck(difference)) {
+		if slices.Contains(ids, difference.ID) && (!application.IsWorkCheck(check) || check == workCheck(difference)) {
 			return true
 		}
 	}
@@ -146,12 +158,12 @@ func (d *damages) explains(difference tap.Difference) bool {
 
 // withoutRemembered leaves out the lines that name only requests which the check has found wrong before. In the other lines, it hides
 // their ids, so that their faults do not get the blame again.
-func (d *damages) withoutRemembered(check, output string, all requestIDs) string {
+func (d *damages) withoutRemembered(check, output string) string {
 	isOld := func(id int64) bool { return slices.Contains(d.wrong[check], id) }
 
 	var lines []string
 	for line := range strings.SplitSeq(output, "\n") {
-		ids := all.in(line)
+		ids := d.ids.in(line)
 		old := sets.Filter(ids, isOld)
 		if len(old) > 0 && len(old) == len(ids) {
 			continue
@@ -165,23 +177,43 @@ func (d *damages) withoutRemembered(check, output string, all requestIDs) string
 	return strings.Join(lines, "\n")
 }
 
-// byTrial divides an output by the trials to which its requests belong. Those of the steady load come last.
-func byTrial(output string, trials []steps.Trial, ids requestIDs) (parts []damage) {
-	lines := strings.Split(output, "\n")
+// keep adds a damage, in one part for each trial to which its requests belong, and a last one for those of the steady load.
+func (d *damages) keep(whole damage, trials []steps.Trial) {
+	keepPart := func(trial int, concerns func(line string) bool) {
+		lines := sets.Filter(strings.Split(whole.Output, "\n"), concerns)
+		if len(lines) == 0 {
+			return
+		}
+		if whole.trouble.OfWork() { // its detail is one sentence
+			lines = lines[:1]
+		}
+
+		part := whole
+		part.Trial = trial
+		part.Output = strings.Join(lines, "\n")
+		d.found = append(d.found, part)
+	}
+
 	struck := sets.Filter(trials, func(t steps.Trial) bool { return t.Struck > 0 })
 	for _, trial := range struck {
-		own := sets.Filter(lines, trial.NamedIn)
-		if len(own) > 0 {
-			parts = append(parts, damage{output: strings.Join(own, "\n"), trial: trial.Number})
-		}
+		keepPart(trial.Number, trial.NamedIn)
 	}
 
 	isOfLoad := func(id int64) bool {
 		return !slices.ContainsFunc(struck, func(t steps.Trial) bool { return t.NamedIn(strconv.FormatInt(id, 10)) })
 	}
-	rest := sets.Filter(lines, func(line string) bool { return slices.ContainsFunc(ids.in(line), isOfLoad) })
-	if len(rest) > 0 {
-		parts = append(parts, damage{output: strings.Join(rest, "\n")})
+	keepPart(0, func(line string) bool { return slices.ContainsFunc(d.ids.in(line), isOfLoad) })
+}
+
+// NewlyDamaged returns the checks that have found damage since the last call.
+func (w *Watch) NewlyDamaged() (checks []string) {
+	w.lock()
+	defer w.unlock()
+
+	all := w.damages
+	for _, d := range all.found[all.reported:] {
+		checks = append(checks, d.Check)
 	}
-	return parts
+	all.reported = len(all.found)
+	return checks
 }

@@ -168,11 +168,11 @@ func TestALossIsNotCalledDamageBeforeFreshRequestsWereRight(t *testing.T) {
 		w.Strike([]string{"db"}, false)
 		time.Sleep(healAt - faultAt)
 		w.Healed()
-		w.checkAlways(ctx)
+		w.invariants.checkAlways(ctx)
 
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if got := w.invariants[0].Scope; got != application.UnknownRequests {
+		if got := w.invariants.all[0].Scope; got != application.UnknownRequests {
 			t.Errorf("the scope is %q", got)
 		}
 	})
@@ -205,7 +205,7 @@ func TestALoadIsNotBlamedForTheCalmPaceOfFreshRequests(t *testing.T) {
 		time.Sleep(healAt - faultAt)
 
 		w.mu.Lock()
-		w.calm = w.bound / 2 // as for slow requests with a short limit
+		w.timeline.calm = w.timeline.timeLimit / 2 // as for slow requests with a short limit
 		w.mu.Unlock()
 		w.Healed()
 		w.Recover(ctx, 1)

@@ -14,102 +14,108 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// awaitEventually executes each invariant in `eventually` until it holds or is violated. It reports whether all have had a result.
-func (w *Watch) awaitEventually(ctx context.Context, final bool) bool {
+// This file waits for the invariants in `eventually`, which list or count unfinished work. It changes them as invariants.go does.
+
+// awaitEventually runs each invariant in `eventually` until it holds or is violated. It reports whether all have had a result. `final` says
+// that the run is at its end.
+func (ic *invariantChecker) awaitEventually(ctx context.Context, final bool) bool {
 	var open atomic.Bool
-	w.eachInvariant(true, func(i *invariant) {
-		if !i.isViolated() && !w.awaitInvariant(ctx, i, final) {
+	ic.each(true, func(i *invariant) {
+		if !i.isViolated() && !ic.awaitInvariant(ctx, i, final) {
 			open.Store(true)
 		}
 	})
 	return !open.Load()
 }
 
-// awaitInvariant gives up when no line has left the output for the time of a recovery. It reports whether the last try had a result.
-func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bool {
-	defer w.setPending(i, "")
+// awaitInvariant runs one of them until it holds, or no line has left its output for a time limit. It reports whether the last try had a result.
+func (ic *invariantChecker) awaitInvariant(ctx context.Context, i *invariant, final bool) bool {
+	defer ic.setPending(i, "")
 
-	w.mu.Lock()
-	work := newBacklog(w.now(), w.bursts.requests)
-	w.mu.Unlock()
+	ic.lock()
+	work := newBacklog(ic.timeline, ic.bursts.requests)
+	ic.unlock()
 
 	for ; ctx.Err() == nil; sleep.For(ctx, work.pause(time.Now())) {
 		tried := time.Now()
-		found := w.try(ctx, i)
+		found := ic.try(ctx, i)
 		if found.ran {
 			work.note(found.output, tried)
 		}
-		w.setPending(i, cmp.Or(i.Problem, application.Invariant{Output: found.output}.Brief()))
+		ic.setPending(i, cmp.Or(i.Problem, application.Invariant{Output: found.output}.Brief()))
 
 		holds := found.ran && found.output == ""
 		if !holds && !work.isOverdue(tried) {
 			continue
 		}
 
-		w.mu.Lock()
+		ic.lock()
 		i.Final = found.ran && (final || !holds)
 		if found.output != "" {
 			i.Growing = work.grew && !work.shrank
 			i.Changing = !work.isStuck(tried) && !i.Growing
-			w.violate(i, found, tried)
+			ic.violate(i, found, tried)
 		}
-		w.mu.Unlock()
+		ic.unlock()
 		return found.ran
 	}
 	return false
 }
 
-// ProvokeTraffic executes each invariant in `eventually` in the middle of a fault of this length, and ignores its result. An invariant may
-// be the only user of a connection, whose reset would then never have evidence.
+// ProvokeTraffic runs each invariant in `eventually` in the middle of a fault of this length, and ignores its result. An invariant may be
+// the only user of a connection, whose reset would otherwise never be verified.
 func (w *Watch) ProvokeTraffic(length time.Duration) {
-	w.followers.Go(func() {
+	w.goroutines.Go(func() {
 		ctx, cancel := context.WithTimeout(w.ctx, length)
 		defer cancel()
 		if sleep.For(ctx, length/2) {
-			w.eachInvariant(true, func(i *invariant) { w.execute(ctx, i, i.hosts[0]) })
+			w.invariants.each(true, func(i *invariant) { w.invariants.execute(ctx, i, i.hosts[0]) })
 		}
 	})
 }
 
-func (w *Watch) setPending(i *invariant, text string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// setPending says what the lab waits for. It acquires the lock.
+func (ic *invariantChecker) setPending(i *invariant, text string) {
+	ic.lock()
+	defer ic.unlock()
 	i.pending = text
 }
 
-// backlog follows the output of an invariant, which lists or counts the work that is not done.
+// backlog follows the output of an invariant over time, to tell slow progress from none.
 type backlog struct {
 	lines        []string
 	progressed   time.Time // when a line last left
 	grew, shrank bool
 
-	bound    time.Duration
-	resent   time.Time // see HealedCut
-	deadline time.Time // however it progresses
+	timeLimit     time.Duration
+	retransmitted time.Time // see timeline
+	deadline      time.Time // however it progresses
 }
 
-// While lines leave the output of an invariant, the application may be working through a backlog. It gets up to so many bounds for this.
-const backlogBounds = 4
+// backlogLimits is the number of time limits that an application gets while lines leave the output, and so it works through a backlog.
+const backlogLimits = 4
 
 // newBacklog grants a second more for each request of a burst, because an invariant may list their jobs only late.
-func newBacklog(m moment, burstRequests int) *backlog {
-	longest := backlogBounds*m.bound + time.Duration(burstRequests)*time.Second
-	return &backlog{progressed: m.now, bound: m.bound, resent: m.resent, deadline: m.now.Add(longest)}
+func newBacklog(t *timeline, burstRequests int) *backlog {
+	now := time.Now()
+	longest := backlogLimits*t.timeLimit + time.Duration(burstRequests)*time.Second
+	return &backlog{progressed: now, timeLimit: t.timeLimit, retransmitted: t.retransmitted, deadline: now.Add(longest)}
 }
 
-// isStuck reports whether no line has left for the time of a recovery.
+// isStuck reports whether no line has left for a time limit.
 func (b *backlog) isStuck(now time.Time) bool {
-	return now.Sub(b.progressed) > b.bound && now.After(b.resent)
+	return now.Sub(b.progressed) > b.timeLimit && now.After(b.retransmitted)
 }
 
 func (b *backlog) isOverdue(now time.Time) bool { return b.isStuck(now) || now.After(b.deadline) }
 
-// pause returns the time until the next look. Each one starts a program, and lost work would get dozens of them until the limit.
+// pause returns the time until the next try. Each one starts a process, and lost work would get dozens of them before the deadline.
 func (b *backlog) pause(now time.Time) time.Duration {
 	stuckFor := now.Sub(b.progressed)
-	return max(eventuallyEvery, min(stuckFor/4, b.bound-stuckFor))
+	return max(eventuallyEvery, min(stuckFor/4, b.timeLimit-stuckFor))
 }
 
+// note compares an output with the one before.
 func (b *backlog) note(output string, at time.Time) {
 	before := b.lines
 	b.lines = sortedLines(output)
@@ -143,6 +149,7 @@ func sizes(a, b []string) (int, int) {
 	return len(a), len(b)
 }
 
+// numberIn returns the number in an output that is one line with one number.
 func numberIn(lines []string) (int, bool) {
 	found := onlyNumber.FindStringSubmatch(lines[0])
 	if len(lines) > 1 || found == nil {
@@ -152,7 +159,5 @@ func numberIn(lines []string) (int, bool) {
 	return n, err == nil
 }
 
-// sortedLines forgets the order, which a database does not promise.
+// sortedLines forgets the order, which a database doesn't guarantee.
 func sortedLines(text string) []string { return slices.Sorted(strings.SplitSeq(text, "\n")) }
-
-func sameLines(a, b string) bool { return slices.Equal(sortedLines(a), sortedLines(b)) }

@@ -16,22 +16,25 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// exitsEvery has odd nanoseconds, so that nothing else happens at the same moment.
+// This file finds the crashes of the containers, in their exits and their logs. It changes the exitRelay, and the `crash` of a container.
+
+// exitsEvery is the time between two reads of the exits. Its odd nanoseconds keep it from coinciding with another timer in virtual time.
 const exitsEvery = 500*time.Millisecond + 719
 
-// exitRelay shows each exit to the Watch, and keeps it for the record of the run, because a backend reports an exit only once.
+// exitRelay checks each exit for a crash, and keeps it for the record of the run, because a backend reports an exit only once.
 type exitRelay struct {
-	w      *Watch
+	*environment
+	fleet  *fleet
 	source containers.ExitRecorder
-	turn   chan struct{} // the lock; a wait for a mutex would stop virtual time
+	turn   chan struct{} // guards `kept`; a wait for a mutex would stop virtual time
 	kept   []containers.Exit
 }
 
-// FollowExits lets the Watch see crashes. A look misses them, because the restart policy may have started the next process by then. The
-// result has the exits of all services that are not outside.
+// FollowExits lets the Watch see crashes. A poll misses them, because the restart policy may have started the next process by then. The
+// result has the exits of all services that aren't outside.
 func (w *Watch) FollowExits(source containers.ExitRecorder) containers.ExitRecorder {
-	r := &exitRelay{w: w, source: source, turn: make(chan struct{}, 1)}
-	w.followers.Go(func() {
+	r := &exitRelay{environment: w.environment, fleet: w.fleet, source: source, turn: make(chan struct{}, 1)}
+	w.goroutines.Go(func() {
 		for ; w.ctx.Err() == nil; sleep.For(w.ctx, exitsEvery) {
 			r.turn <- struct{}{}
 			_ = r.pull(w.ctx) // a backend repeats an error that has lost exits
@@ -51,25 +54,26 @@ func (r *exitRelay) TakeExits(ctx context.Context) ([]containers.Exit, error) {
 	return taken, err
 }
 
+// pull takes the new exits from the backend.
 func (r *exitRelay) pull(ctx context.Context) error {
 	ended, err := r.source.TakeExits(ctx)
 
-	r.w.mu.Lock()
-	defer r.w.mu.Unlock()
+	r.lock()
+	defer r.unlock()
 	for _, exit := range ended {
-		c := r.w.containerNamed(exit.Node) // nil for a second copy
-		if c != nil && r.w.isOutside(c) {
+		c := r.fleet.containerNamed(exit.Node) // nil for a second copy
+		if c != nil && r.fleet.isOutside(c) {
 			continue
 		}
 		r.kept = append(r.kept, exit)
 		if c != nil {
-			c.noteExit(exit, r.w.system)
+			c.noteExit(exit, r.system)
 		}
 	}
 	return err
 }
 
-// noteExit needs Watch.mu, like the two methods below.
+// noteExit records a crash if the signal or the last lines of an exit prove a bug.
 func (c *container) noteExit(exit containers.Exit, system *application.System) {
 	if bug := cmp.Or(exits.FatalSignal(exit), fatalBug(exit)); bug != "" {
 		c.noteCrash(fmt.Sprintf("crashed with %s (exit code %d)", bug, exit.Code), exit.At)

@@ -11,21 +11,23 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
+// This file runs a container's health check, and follows its results as Docker does. It changes only a health.
+
 // health is what the lab knows about the health check of a container.
 type health struct {
-	checked  time.Time // when the latest check began
-	passed   time.Time // when the latest check began that has passed
-	failures int       // since then
-	sick     sight
+	checked  time.Time     // when the latest check began
+	passed   time.Time     // when the latest check began that has passed
+	failures int           // since then
+	sick     observation   // the symptom that the failures amount to; zero while Docker would still call it healthy
 	useless  string        // why the check does not count: how it has failed from the start
-	fastest  time.Duration // of the checks that have passed, with the time that the engine needs to start one
+	fastest  time.Duration // of the checks that have passed, including the time that the Docker daemon needs to start one
 }
 
-// healthResult is that of one execution.
+// healthResult is the result of one run of a health check.
 type healthResult struct {
-	failure      sight
-	lacksProgram bool
-	took         time.Duration
+	failure     observation
+	lacksBinary bool
+	took        time.Duration
 }
 
 // passes is false for a check that has failed, or that seems late.
@@ -44,82 +46,37 @@ func (h *health) notePass(at time.Time, took time.Duration) {
 
 // noteFailure follows Docker's rule: a check that outlasts its timeout has failed, and a healthy container stays so until `retries` checks
 // in a row have failed (https://docs.docker.com/reference/dockerfile/#healthcheck). `hopeless` says that it will never pass.
-func (h *health) noteFailure(failure sight, at time.Time, state containers.State, healed time.Time, hopeless bool) {
+func (h *health) noteFailure(failure observation, at time.Time, state containers.State, healed time.Time, hopeless bool) {
 	h.checked = at
 	h.failures++
-	h.sick = failure // empty if it only seems late: no recovery is complete until a check is in time, or the engine has decided
+	h.sick = failure // empty if it only seems late: no recovery is complete until a check is in time, or the Docker daemon has decided
 
 	wasHealthy := h.passed.After(later(state.Started, healed))
 	if wasHealthy && h.failures < state.HealthRetries {
-		h.sick = sight{}
+		h.sick = observation{}
 	}
 	if h.passed.IsZero() && failure.symptom == application.Unhealthy && (h.useless != "" || hopeless) {
 		h.useless = failure.detail
-		h.sick = sight{}
+		h.sick = observation{}
 	}
 }
 
-// missing says what a recovery still needs from the check of a container that shows no symptom.
+// missing says what a recovery still needs from the health check of a container that shows no symptom.
 func (h *health) missing(m moment) string {
 	switch {
 	case h.failures > 0:
 		return "must pass its health check in time"
-	case m.onDemand && m.isQuiet() && h.passed.Before(m.decisive()):
+	case m.onDemand() && m.isQuiet() && h.passed.Before(m.decisive()):
 		return "must pass its health check"
 	}
 	return ""
 }
 
-// checkEvery is longer than a look, because a health check starts a process in the container.
+// checkEvery is longer than a poll, because a health check starts a process in the container.
 const checkEvery = 2 * time.Second
 
 func (c *container) hasHealthCheck() bool {
 	return c.state.HealthCheck != nil && c.health.useless == ""
-}
-
-// lookAtHealth executes the health check itself, because the engine needs three intervals of 30 s by default until it calls a container
-// unhealthy.
-func (w *Watch) lookAtHealth(ctx context.Context, c *container, began time.Time) sight {
-	if !w.checkIsDue(c, began) {
-		return c.health.sick
-	}
-	result := checkHealth(ctx, w.inside, c.name, c.state)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	h := &c.health
-	if !h.passes(result, c.state) {
-		hopeless := w.baseline == nil && (result.lacksProgram || (c.state.Unhealthy && !w.patient()))
-		h.noteFailure(result.failure, began, c.state, w.healed, hopeless)
-		return h.sick
-	}
-
-	if h.passed.IsZero() {
-		w.showsSign(c, h.failures > 0)
-	}
-	if c.looked.IsZero() {
-		c.awaitedByCompose = w.began.Sub(c.state.Started)
-	}
-	h.notePass(began, result.took)
-	return sight{}
-}
-
-func (w *Watch) checkIsDue(c *container, now time.Time) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	h := c.health
-	if c.state.HealthCheck == nil || (h.useless != "" && !w.fixed.IsZero()) {
-		return false
-	}
-	if w.onDemand() {
-		return w.wantsHealthCheck(c, now)
-	}
-
-	stale := h.checked.Before(later(w.asked, c.state.Started))
-	awaited := w.waiting != nil && h.failures > 0
-	resting := w.atRequest && h.failures == 0 // a check costs more than most trials, and the wait after them has its own
-	return stale || awaited || (now.Sub(h.checked) >= checkEvery && !resting)
 }
 
 // checkHealth executes the health check once.
@@ -133,23 +90,23 @@ func checkHealth(ctx context.Context, inside containers.Containers, name string,
 	r := healthResult{took: time.Since(began)}
 	cutOff := err != nil && limited.Err() != nil
 	// Docker does not count the time that it needs to start a check (daemon/health.go in Moby), and on a busy machine that is seconds. So a
-	// check that seems late is no failure as long as the engine goes on to call the container healthy.
-	engineVouches := state.Healthy && !state.HealthEnded
-	lateForEngine := r.took > timeout && !engineVouches
+	// check that seems late is no failure as long as the Docker daemon goes on to call the container healthy.
+	daemonVouches := state.Healthy && !state.HealthEnded
+	lateForDaemon := r.took > timeout && !daemonVouches
 
 	switch {
-	case cutOff || lateForEngine:
-		r.failure = sight{application.Unhealthy, fmt.Sprintf("does not finish its health check within %v", timeout)}
+	case cutOff || lateForDaemon:
+		r.failure = observation{application.Unhealthy, fmt.Sprintf("does not finish its health check within %v", timeout)}
 	case err != nil:
 		r.failure = unseen(err)
 	case out.Exit != 0:
-		r.failure = sight{application.Unhealthy, "fails its health check with " + exitText(out)}
-		r.lacksProgram = notFound.MatchString(out.Stderr + out.Stdout)
+		r.failure = observation{application.Unhealthy, "fails its health check with " + exitText(out)}
+		r.lacksBinary = notFound.MatchString(out.Stderr + out.Stdout)
 	}
 	return r
 }
 
-// notFound matches what dash, BusyBox, bash and runc say about a program that the image lacks, such as curl.
+// notFound matches what dash, BusyBox, bash and runc say about a binary that the image lacks, such as curl.
 var notFound = regexp.MustCompile(`(?m)sh: .*: (command )?not found$|executable file not found`)
 
 // progressMeter matches the head and the rows of the meter that curl prints without -s (progress_meter in its lib/progress.c). An error
@@ -157,7 +114,7 @@ var notFound = regexp.MustCompile(`(?m)sh: .*: (command )?not found$|executable 
 var progressMeter = regexp.MustCompile(`(?m)^ *% Total +% Received.*\n *Dload +Upload.*\n|` +
 	`\r?(?: *[\d.]+[kMGTP]?){8}(?: +[-\d]+:[-\d]+:[-\d]+){3} +[\d.]+[kMGTP]?\n?`)
 
-// exitText returns the exit code, and the end of what a program has said.
+// exitText returns the exit code of a command, and the end of its output.
 func exitText(out containers.Output) string {
 	said := strings.TrimSpace(progressMeter.ReplaceAllString(out.Stderr, ""))
 	if said == "" {

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,19 +10,22 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// invariant is a Rule during a run. Watch.mu guards its fields.
+// This file interprets what an invariant prints. It changes that invariant, and violate also tells the damages which requests are wrong.
+
+// invariant is an application.Rule during a run.
 type invariant struct {
 	application.Invariant
-	hosts    []*container
-	twin     containers.Twin // instead of the hosts, if they are jobs
-	limits   []int           // see Command.Limits
-	held, at time.Time
-	intact   time.Time // `held` when its output began; after damage, only the other requests have held
-	before   string    // its output before the load began
-	pending  string    // what the lab still waits for
+	hosts   []*container
+	twin    containers.Twin // instead of the hosts, if they are jobs
+	limits  []int           // the numbers of lines at which its command may truncate its output
+	held    time.Time       // when its latest try without a violation began
+	at      time.Time       // when its violation was seen
+	intact  time.Time       // `held` when its output began; after damage, only the other requests have held
+	before  string          // its output before the load began
+	pending string          // what the lab still waits for
 }
 
-// result is that of one try of an invariant.
+// result is the result of one try of an invariant.
 type result struct {
 	output string // the violation
 	in     string // the replica that has printed it
@@ -30,25 +34,25 @@ type result struct {
 }
 
 // read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
-// exit code 1. This counts only while all works, because test runners report a lost connection in the same way.
-func read(out containers.Output, calm bool) (violation, problem string) {
+// exit code 1. This counts only while no fault disturbs it, because test runners report a lost connection in the same way.
+func read(out containers.Output, undisturbed bool) (violation, problem string) {
 	stdout := strings.TrimSpace(out.Stdout)
 	stderr := strings.TrimSpace(out.Stderr)
 
 	switch {
-	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed
+	case stdout != "" && stderr != "" && out.Exit == 0 && !undisturbed: // a script may have compared the empty output of a query that failed
 		return "", "it printed to stderr during a fault: " + application.Shorten(stderr)
-	case stdout != "" && (out.Exit == 0 || out.Exit == 1 && stderr == "" && calm):
+	case stdout != "" && (out.Exit == 0 || out.Exit == 1 && stderr == "" && undisturbed):
 		return stdout, ""
 	case out.Exit != 0:
 		return "", exitText(out)
-	case stderr != "": // the exit code of a pipeline hides the failure of its first program
+	case stderr != "": // the exit code of a pipeline hides the failure of its first command
 		return "", "it printed only to stderr (if this is harmless, add 2>/dev/null): " + application.Shorten(stderr)
 	}
 	return "", ""
 }
 
-// note counts a try that began at a time, and returns what is left to judge of it. `problem` says why it has no result.
+// note counts a try that began at a time, and returns its result without an output that is ignored. `problem` says why it has no result.
 func (i *invariant) note(found result, problem string, began time.Time) result {
 	if !found.ran {
 		i.Problem = cmp.Or(problem, i.Problem, errDisturbed.Error())
@@ -66,7 +70,7 @@ func (i *invariant) note(found result, problem string, began time.Time) result {
 	return found
 }
 
-// noteDespiteTrouble is for the last try in `eventually` while a service does not work. Work that is not done is then no violation.
+// noteDespiteTrouble records the last try in `eventually` while a service doesn't work. Unfinished work is then no violation.
 func (i *invariant) noteDespiteTrouble(found result) {
 	i.Final = i.Output != "" || (found.ran && found.output == "")
 	if found.output != "" && !i.Final {
@@ -75,7 +79,7 @@ func (i *invariant) noteDespiteTrouble(found result) {
 }
 
 // violate adds an output that has lasted. If it may be only damage, its requests are remembered, and the invariant stays open.
-func (i *invariant) violate(found result, at time.Time, known *damages, m moment) {
+func (i *invariant) violate(found result, at time.Time, known *damages, hadFault bool) {
 	if i.Output == "" {
 		i.In = found.in
 		i.at = at
@@ -84,21 +88,21 @@ func (i *invariant) violate(found result, at time.Time, known *damages, m moment
 	i.Output = strings.TrimSpace(i.Output + "\n" + found.output)
 	i.Scope = ""
 	if !i.Changing {
-		i.Scope = known.scopeOf(found.output, m)
+		i.Scope = known.scopeOf(found.output)
 	}
 	if i.Scope == application.HitRequests && found.full {
 		i.Scope = application.HiddenRequests
 	}
 
 	if i.Scope == application.HitRequests {
-		known.remember(i.Name, m.ids.in(found.output))
+		known.remember(i.Name, known.ids.in(found.output))
 		i.Scope = application.UnknownRequests
 		i.Final = false
 		i.Growing = false
 		i.held = at
 		return
 	}
-	i.Faultless = m.firstFault.IsZero() || (i.Eventually && sameLines(found.output, i.before))
+	i.Faultless = !hadFault || (i.Eventually && slices.Equal(sortedLines(found.output), sortedLines(i.before)))
 }
 
 // ignoreFrom lets no output count after the fault `twice` with this number.
@@ -115,6 +119,7 @@ func (i *invariant) isDamaged() bool { return i.Scope == application.UnknownRequ
 // isViolated reports whether it has ended the run.
 func (i *invariant) isViolated() bool { return i.Output != "" && !i.isDamaged() }
 
+// record returns the invariant for the record, with times that count from `zero`.
 func (i *invariant) record(zero time.Time) application.Invariant {
 	r := i.Invariant
 	held := i.held

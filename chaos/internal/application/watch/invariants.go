@@ -16,48 +16,91 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file executes the user's invariants. invariant.go judges what they print.
+// This file runs the user's invariants and setup commands. It changes the invariants. A violation also ends the run in the findings, or is
+// noted in the damages, or becomes a suspicion. invariant.go interprets the output, and eventually.go has the wait for `eventually`.
 
+// invariantChecker runs the invariants of a run.
+type invariantChecker struct {
+	*environment
+	timeline *timeline
+	fleet    *fleet
+	findings *findings
+	damages  *damages
+	bursts   *bursts
+	trials   *trialLog
+
+	all     []*invariant
+	running int // background runs of invariants in `always` that haven't ended
+}
+
+// The pauses between two runs of an invariant.
 const (
 	alwaysEvery     = 2 * time.Second
 	eventuallyEvery = time.Second
 )
 
-func (w *Watch) startInvariants(ctx context.Context) error {
-	for _, rule := range w.system.Rules {
-		i, err := w.place(ctx, rule)
+// setUp runs each command of the field `setup` once, in the first container of its service.
+func (ic *invariantChecker) setUp(ctx context.Context) error {
+	patience := ic.timeline.startLimit
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v; raise --start-within", patience))
+	defer cancel()
+
+	for _, command := range ic.system.Setup {
+		placed, err := ic.place(ctx, application.Rule{Command: command})
 		if err != nil {
 			return err
 		}
-		w.mu.Lock()
-		w.invariants = append(w.invariants, i)
-		w.mu.Unlock()
-		if rule.Eventually {
-			i.before = w.try(ctx, i).output
-			continue
+
+		out, err := ic.execute(ctx, placed, placed.hosts[0])
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
 		}
-		w.followers.Go(func() { w.followAlways(w.ctx, i) })
+		if err != nil {
+			return fmt.Errorf("the setup in %s did not finish: %w", command.Service, err)
+		}
+		if out.Exit != 0 {
+			return fmt.Errorf("the setup in %s failed with %s", command.Service, exitText(out))
+		}
 	}
 	return nil
 }
 
-// followAlways executes an invariant until it is violated. It pauses for single requests, because its messages would pass for their steps.
-func (w *Watch) followAlways(ctx context.Context, i *invariant) {
+// start places the invariants. Those in `always` then run in the background, and those in `eventually` once, for their output without a load.
+func (ic *invariantChecker) start(ctx context.Context) error {
+	for _, rule := range ic.system.Rules {
+		i, err := ic.place(ctx, rule)
+		if err != nil {
+			return err
+		}
+		ic.lock()
+		ic.all = append(ic.all, i)
+		ic.unlock()
+		if rule.Eventually {
+			i.before = ic.try(ctx, i).output
+			continue
+		}
+		ic.goroutines.Go(func() { ic.followAlways(ic.ctx, i) })
+	}
+	return nil
+}
+
+// followAlways runs an invariant until it is violated. It pauses for single requests, because its messages would pass for their steps.
+func (ic *invariantChecker) followAlways(ctx context.Context, i *invariant) {
 	var last time.Time
 	mayBegin := func() bool {
-		isDue := w.wantsAlways(i, last)
+		isDue := ic.timeline.wantsAlways(i, last)
 		if isDue {
-			w.checks++
+			ic.running++
 			last = time.Now()
 		}
 		return isDue
 	}
 
-	for w.until(ctx, mayBegin) {
-		done := w.tryAlways(ctx, i, false)
-		w.mu.Lock()
-		w.checks--
-		w.mu.Unlock()
+	for ic.until(ctx, mayBegin) {
+		done := ic.tryAlways(ctx, i, false)
+		ic.lock()
+		ic.running--
+		ic.unlock()
 		if done {
 			return
 		}
@@ -65,27 +108,28 @@ func (w *Watch) followAlways(ctx context.Context, i *invariant) {
 	}
 }
 
-// place gives a rule the containers of its service, or a twin if they have done their work.
-func (w *Watch) place(ctx context.Context, rule application.Rule) (i *invariant, err error) {
-	i = &invariant{Invariant: application.Invariant{Rule: rule}, limits: rule.Limits(w.system.Dir)}
-	w.mu.Lock()
-	i.hosts, err = w.containersOf(rule.Command)
+// place copies the files of a command into the containers of its service, or starts a twin if these are jobs.
+func (ic *invariantChecker) place(ctx context.Context, rule application.Rule) (i *invariant, err error) {
+	i = &invariant{Rule: rule, limits: rule.Limits(ic.system.Dir)}
+	ic.lock()
+	i.hosts, err = ic.fleet.containersOf(rule.Command)
 	job := err == nil && i.hosts[0].job
-	w.mu.Unlock()
-	files := rule.Files(w.system.Dir)
+	ic.unlock()
+	files := rule.Files(ic.system.Dir)
 	if job {
-		i.twin, err = w.inside.Twin(ctx, i.hosts[0].name, w.system.Dir, files)
+		i.twin, err = ic.inside.Twin(ctx, i.hosts[0].name, ic.system.Dir, files)
 		return i, err
 	}
 	for _, c := range i.hosts {
-		err = cmp.Or(err, w.inside.Provide(ctx, c.name, w.system.Dir, files))
+		err = cmp.Or(err, ic.inside.Provide(ctx, c.name, ic.system.Dir, files))
 	}
 	return i, err
 }
 
-func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (containers.Output, error) {
+// execute runs the command of an invariant once, in its twin or in one of its hosts.
+func (ic *invariantChecker) execute(ctx context.Context, i *invariant, host *container) (containers.Output, error) {
 	if i.twin == nil {
-		return w.inside.Run(ctx, host.name, i.Args)
+		return ic.inside.Run(ctx, host.name, i.Args)
 	}
 	shell, err := i.twin.Open(ctx)
 	if err != nil {
@@ -95,8 +139,8 @@ func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (con
 	return shell.Run(ctx, containers.Request{Args: i.Args})
 }
 
-// try executes an invariant once in each replica of its service, because each may have data of its own.
-func (w *Watch) try(ctx context.Context, i *invariant) result {
+// try runs an invariant once in each replica of its service, because each may have data of its own.
+func (ic *invariantChecker) try(ctx context.Context, i *invariant) result {
 	began := time.Now()
 	hosts := i.hosts
 	if i.twin != nil {
@@ -106,7 +150,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	found := result{ran: true}
 	var problem string
 	for _, host := range hosts {
-		printed, why := w.tryIn(ctx, i, host)
+		printed, why := ic.tryIn(ctx, i, host)
 		if printed.output != "" {
 			found = printed
 			if len(hosts) > 1 {
@@ -120,9 +164,9 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 		}
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if i.Eventually && w.trials.listsOnlyHungWork(found.output) && w.listener.Mutes() {
+	ic.lock()
+	defer ic.unlock()
+	if i.Eventually && ic.trials.listsOnlyHungWork(found.output) && ic.listener.Mutes() {
 		found.output = ""
 	}
 	return i.note(found, problem, began)
@@ -131,70 +175,90 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 var errDisturbed = errors.New("its service was not running")
 
 // tryIn returns what an invariant newly prints in one container, or why it has no result.
-func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (result, error) {
-	w.mu.Lock()
+func (ic *invariantChecker) tryIn(ctx context.Context, i *invariant, host *container) (result, error) {
+	t := ic.timeline
+	ic.lock()
 	// A server that has just started may answer with a notice, such as LOADING of Redis, for which its client exits with 0.
-	serves := !host.struck && host.state.Running && (!w.warm || time.Since(host.state.Started) > steady)
-	strikes := w.strikes
-	calm := w.warm && w.recovered == strikes
-	timeout := 2 * w.bound
-	w.mu.Unlock()
+	serves := !host.stopped && host.state.Running && (!t.warm || time.Since(host.state.Started) > steady)
+	faults := t.faults
+	undisturbed := t.warm && t.recovered == faults
+	timeout := 2 * t.timeLimit
+	ic.unlock()
 	if i.twin == nil && !serves {
 		return result{}, errDisturbed
 	}
 
 	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it timed out after %v", timeout))
 	defer cancel()
-	out, err := w.execute(limited, i, host)
+	out, err := ic.execute(limited, i, host)
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if ctx.Err() != nil || host.struck {
+	ic.lock()
+	defer ic.unlock()
+	if ctx.Err() != nil || host.stopped {
 		return result{}, errDisturbed
 	}
 	if err != nil {
 		return result{}, cmp.Or(context.Cause(limited), err)
 	}
-	violation, problem := read(out, calm && w.strikes == strikes)
+	violation, problem := read(out, undisturbed && t.faults == faults)
 	if problem != "" {
 		return result{}, errors.New(problem)
 	}
 
 	lines := strings.Count(violation, "\n") + 1
-	isFull := slices.Contains(i.limits, lines) || slices.Contains(i.limits, len(w.ids.in(violation)))
-	return result{output: w.damages.withoutRemembered(i.Name, violation, w.ids), full: isFull, ran: true}, nil
+	isFull := slices.Contains(i.limits, lines) || slices.Contains(i.limits, len(ic.damages.ids.in(violation)))
+	return result{output: ic.damages.withoutRemembered(i.Name, violation), full: isFull, ran: true}, nil
 }
 
-// tryAlways returns true if the invariant needs no further try.
-func (w *Watch) tryAlways(ctx context.Context, i *invariant, final bool) bool {
-	found := w.try(ctx, i)
+// tryUnfiltered is like try, but its output also has the requests that were wrong before, and it records nothing.
+func (ic *invariantChecker) tryUnfiltered(ctx context.Context, i *invariant) result {
+	ctx, cancel := context.WithTimeout(ctx, 2*ic.timeline.timeLimit)
+	defer cancel()
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	for _, host := range i.hosts {
+		out, err := ic.execute(ctx, i, host)
+		violation, problem := read(out, true)
+		if err != nil || problem != "" {
+			return result{}
+		}
+		if violation != "" {
+			return result{output: violation, ran: true}
+		}
+	}
+	return result{ran: true}
+}
+
+// tryAlways runs an invariant in `always` once, and reports whether it needs no further try. `final` says that the run is at its end.
+func (ic *invariantChecker) tryAlways(ctx context.Context, i *invariant, final bool) bool {
+	found := ic.try(ctx, i)
+
+	ic.lock()
+	defer ic.unlock()
 	i.Final = i.Final || (final && found.ran)
 	if found.output != "" && !i.isViolated() {
-		w.violate(i, found, time.Now())
+		ic.violate(i, found, time.Now())
 	}
 	return i.isViolated() || i.Final
 }
 
-// violate ends the run, unless a repetition excuses the output, or it may be only damage. It needs w.mu.
-func (w *Watch) violate(i *invariant, found result, at time.Time) {
-	if trial, isExplained := w.trials.repeated.explain(found.output); isExplained {
-		w.suspicions.add(trial.Number, trial.Strike.Receiver, suspectRepetition(i.Name))
+// violate ends the run, unless a repeated request explains the output, or it may be only damage.
+func (ic *invariantChecker) violate(i *invariant, found result, at time.Time) {
+	if trial, isExplained := ic.trials.repeated.explain(found.output); isExplained {
+		ic.findings.suspect(trial.Number, trial.Strike.Receiver, suspectRepetition(i.Name))
 		i.ignoreFrom(trial.Number, at)
 		return
 	}
 
-	i.violate(found, at, &w.damages, w.now())
+	i.violate(found, at, ic.damages, ic.timeline.hadFault())
 	if i.isViolated() {
-		w.breakOff()
+		ic.findings.breakOff()
 	}
 }
 
-func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
+// each calls `do` concurrently for the invariants in `eventually`, or for those in `always`, and waits. Call it without the lock.
+func (ic *invariantChecker) each(eventually bool, do func(*invariant)) {
 	var all sync.WaitGroup
-	for _, i := range w.invariants {
+	for _, i := range ic.all {
 		if i.Eventually == eventually {
 			all.Go(func() { do(i) })
 		}
@@ -202,55 +266,54 @@ func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
 	all.Wait()
 }
 
-// checkAlways executes each invariant in `always` once.
-func (w *Watch) checkAlways(ctx context.Context) {
-	w.eachInvariant(false, func(i *invariant) { w.tryAlways(ctx, i, false) })
+// checkAlways runs each invariant in `always` once.
+func (ic *invariantChecker) checkAlways(ctx context.Context) {
+	ic.each(false, func(i *invariant) { ic.tryAlways(ctx, i, false) })
 }
 
-// awaitAlways executes each invariant in `always` until it has a result, and reports whether all have had one in time.
-func (w *Watch) awaitAlways(ctx context.Context) bool {
+// checkAll waits for the invariants in `eventually`, and then runs those in `always` once.
+func (ic *invariantChecker) checkAll(ctx context.Context) {
+	ic.awaitEventually(ctx, false)
+	ic.checkAlways(ctx)
+}
+
+// awaitAlways runs each invariant in `always` until it has a result, and reports whether all have had one in time.
+func (ic *invariantChecker) awaitAlways(ctx context.Context) bool {
 	began := time.Now()
 	isOpen := func(i *invariant) bool { return !i.Eventually && !i.isViolated() && i.held.Before(began) }
 
 	for {
-		w.checkAlways(ctx)
+		ic.checkAlways(ctx)
 
-		w.mu.Lock()
-		hasResults := !slices.ContainsFunc(w.invariants, isOpen)
-		w.mu.Unlock()
-		if hasResults || w.Broken() || w.listener.Mutes() { // the end of a silence has a wait of its own
+		ic.lock()
+		hasResults := !slices.ContainsFunc(ic.all, isOpen)
+		ic.unlock()
+		if hasResults || ic.findings.isBroken() || ic.listener.Mutes() { // the end of a mute has a wait of its own
 			return true
 		}
-		if time.Since(began) > w.bound || !sleep.For(ctx, eventuallyEvery) {
+		if time.Since(began) > ic.timeline.timeLimit || !sleep.For(ctx, eventuallyEvery) {
 			return false
 		}
 	}
 }
 
-func (w *Watch) finishAlways(ctx context.Context) {
+// finishAlways gives each invariant in `always` its final result.
+func (ic *invariantChecker) finishAlways(ctx context.Context) {
 	began := time.Now()
-	w.eachInvariant(false, func(i *invariant) {
-		for ; ctx.Err() == nil && !w.tryAlways(ctx, i, true) && time.Since(began) < w.bound; sleep.For(ctx, eventuallyEvery) {
+	ic.each(false, func(i *invariant) {
+		for ctx.Err() == nil && !ic.tryAlways(ctx, i, true) && time.Since(began) < ic.timeline.timeLimit {
+			sleep.For(ctx, eventuallyEvery)
 		}
 	})
 }
 
-// checkDespiteTrouble executes the invariants although a service has not recovered, so that one mistake hides no other. Like an operator,
-// it first starts the containers that have ended. While a service does not work, work that is not done yet is no violation.
-func (w *Watch) checkDespiteTrouble(ctx context.Context, start Starter) {
-	if len(w.invariants) == 0 {
-		return
-	}
-	if w.revive(ctx, start) {
-		w.awaitEventually(ctx, true)
-		w.finishAlways(ctx)
-		return
-	}
-	w.eachInvariant(false, func(i *invariant) { w.tryAlways(ctx, i, true) })
-	w.eachInvariant(true, func(i *invariant) {
-		found := w.try(ctx, i)
-		w.mu.Lock()
-		defer w.mu.Unlock()
+// finishDespiteTrouble runs each invariant a last time although a service doesn't work, so that one bug hides no other.
+func (ic *invariantChecker) finishDespiteTrouble(ctx context.Context) {
+	ic.each(false, func(i *invariant) { ic.tryAlways(ctx, i, true) })
+	ic.each(true, func(i *invariant) {
+		found := ic.try(ctx, i)
+		ic.lock()
+		defer ic.unlock()
 		i.noteDespiteTrouble(found)
 	})
 }

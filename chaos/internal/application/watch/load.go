@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 	"raftlab/internal/sets"
 )
 
-// load is the commands that run beside one service, in turn. Watch.mu guards the fields below `enough`.
+// This file follows the successes and failures of one load, and decides whether it works. It changes only that load.
+
+// load is the user's commands that run beside one service, in turn. The fields down to `enough` never change.
 type load struct {
 	Service  string
 	commands []application.Command
@@ -39,6 +42,7 @@ type loadFailure struct {
 	problem string
 }
 
+// execution is a command that is still running.
 type execution struct {
 	began time.Time
 	kill  context.CancelCauseFunc
@@ -48,7 +52,8 @@ type execution struct {
 // recovered.
 const streak = 8
 
-func (l *load) note(began time.Time, problem string, learning bool) {
+// note records the end of an execution of a named request. `problem` is empty after a success.
+func (l *load) note(request string, began time.Time, problem string, t *timeline) {
 	if problem != "" {
 		if len(l.successes) > 0 {
 			l.relapses = append(l.relapses, l.successes[0])
@@ -57,33 +62,26 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 		l.failed = time.Now()
 		l.problem = problem
 		l.failures++
-		l.flaky = l.flaky || learning && l.needed > 0
+		l.refuted[request] = loadFailure{l.failed, problem}
+		l.flaky = l.flaky || !t.warm && l.needed > 0
 		return
 	}
+
+	if l.proven[request].IsZero() && len(l.commands) > 1 {
+		l.round = time.Since(t.loadBegan)
+	}
+	l.proven[request] = later(l.proven[request], began)
 	l.successes = append(l.successes, began)
-	if learning {
+
+	if !t.warm {
 		l.needed = min(l.needed+1, streak)
 		l.longest = max(l.longest, time.Since(began))
 		l.flaky = l.flaky && len(l.successes) < 2*streak // those failures were of the start
 	}
 }
 
-// noteRequest keeps the result of each request apart.
-func (l *load) noteRequest(name string, began time.Time, problem string, loadBegan time.Time) {
-	if problem != "" {
-		l.refuted[name] = loadFailure{time.Now(), problem}
-		return
-	}
-
-	isFirst := l.proven[name].IsZero()
-	l.proven[name] = later(l.proven[name], began)
-	if isFirst && len(l.commands) > 1 {
-		l.round = time.Since(loadBegan)
-	}
-}
-
 // worksSince reports whether the load has succeeded for long enough since a time. If one replica stays broken, a row of successes comes by
-// luck sooner or later, so each relapse demands a longer one.
+// luck sooner or later, so each relapse requires a longer one.
 func (l *load) worksSince(t, now time.Time) bool {
 	for _, command := range l.commands {
 		if l.proven[command.Request].Before(t) {
@@ -110,6 +108,7 @@ func countSince(times []time.Time, t time.Time) (n int) {
 	return n
 }
 
+// succeededAfter returns when the first success of the current row began that isn't older than t. There must be one.
 func (l *load) succeededAfter(t time.Time) time.Time {
 	return l.successes[slices.IndexFunc(l.successes, func(began time.Time) bool { return !began.Before(t) })]
 }
@@ -118,15 +117,23 @@ func (l *load) trouble() application.Trouble {
 	return application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: loadDetail(l.problem)}
 }
 
-// judge says whether the load works again, and returns its troubles if that is overdue.
-func (l *load) judge(a wait, bound time.Duration, now time.Time) (condition, []trouble) {
+// advice names the usual causes of a load that has never worked. A shell exits with 126 or 127 if it can't start a binary.
+func (l *load) advice() string {
+	if l.exit == 126 || l.exit == 127 {
+		return fmt.Sprintf("the image of %s must contain every command, and a script must be executable and have LF line endings", l.Service)
+	}
+	return fmt.Sprintf("it runs in its own container next to %s, so address services by name, not as localhost", l.Service)
+}
+
+// check says whether the load works again, and returns its troubles if that is overdue.
+func (l *load) check(a wait, timeLimit time.Duration, now time.Time) (condition, []trouble) {
 	if l.worksSince(a.since, now) {
 		return condition{since: l.succeededAfter(a.since)}, nil
 	}
 
 	found := condition{missing: "its load"}
-	overdue := now.Sub(a.limit) - l.grace()
-	if overdue > 0 && (l.failed.After(a.limit) || overdue > bound/2) {
+	overdue := now.Sub(a.deadline) - l.grace()
+	if overdue > 0 && (l.failed.After(a.deadline) || overdue > timeLimit/2) {
 		return found, l.troubles(a)
 	}
 	return found, nil
@@ -137,7 +144,7 @@ func (l *load) failing(a wait) []application.Command {
 	return sets.Filter(l.commands, func(c application.Command) bool {
 		succeeded := l.proven[c.Request]
 		failed := l.refuted[c.Request].ended
-		return succeeded.Before(a.since) || failed.After(succeeded) || failed.After(a.limit)
+		return succeeded.Before(a.since) || failed.After(succeeded) || failed.After(a.deadline)
 	})
 }
 
@@ -170,14 +177,14 @@ func loadDetail(problem string) string {
 	return "fails with " + problem
 }
 
-// grace is the time that a load gets beyond the limit: a copy that hangs gets twice its usual time, and then the next one runs. Each of
-// several requests must also get its turn.
+// grace is the time that a load gets beyond the deadline: an execution that hangs gets twice its usual time, and then the next one runs.
+// Each of several requests must also get its turn.
 func (l *load) grace() time.Duration { return 4*l.longest + 2*l.round }
 
 var errAbandoned = errors.New("inconclusive: the lab killed the command because it did not finish")
 
 // abandonRuns kills the executions that began before a time, if they have had `patience` since then beside their usual time. A client
-// without a timeout may wait for ever for an answer that a fault has swallowed, which is no mistake of the application.
+// without a timeout may wait forever for an answer that a fault has swallowed, which is no bug in the application.
 func (l *load) abandonRuns(t time.Time, patience time.Duration) {
 	for _, e := range l.running {
 		if !e.began.After(t) && time.Since(t) > patience+2*l.longest {

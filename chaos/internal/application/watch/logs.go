@@ -2,7 +2,6 @@ package watch
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -16,9 +15,11 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// A log is compared with itself, phrase by phrase. A phrase is two words that follow each other. An error is new if it has a phrase that the
-// container did not log while all worked, and it lasts if this phrase comes again and again. So it does not matter where in a line the
-// message stands, nor whether the line also has the data of a request.
+// This file finds the errors that a container keeps logging after a heal, and didn't log before the first fault. It changes only a logBook.
+//
+// A log is compared with itself, phrase by phrase. A phrase is two consecutive words. An error is new if it has a phrase that the container
+// didn't log while all worked, and it lasts if this phrase comes again and again. So it doesn't matter where in a line the message stands,
+// nor whether the line also has the data of a request.
 
 var (
 	// alarming matches the words with which programs report errors. `harmless` matches those words where they say that there is none.
@@ -54,6 +55,7 @@ func isError(line string) bool {
 // wordsMax limits the work for a line that holds a whole document.
 const wordsMax = 200
 
+// phrasesOf returns the hashes of the phrases in a line.
 func phrasesOf(line string) (phrases []application.Phrase) {
 	var previous uint32
 	for word := range application.Words(line) {
@@ -85,12 +87,12 @@ type logBook struct {
 	errors   map[application.Phrase]*repeatedError // by all their words
 
 	// Since the first fault.
-	fixed      time.Time
+	frozen     time.Time
 	usual      application.Phrases
 	early      application.Phrases // all before the first fault, also those of the start
 	complaints map[application.Phrase]*complaint
-	underLoad  string            // see application.Container
-	usualError application.Error // see application.Container
+	underLoad  string            // a new error that it logged until the load paused
+	usualError application.Error // the one that it repeated most often before the first fault
 
 	// For the line that a trouble quotes.
 	recent      []containers.Line // new errors
@@ -111,30 +113,7 @@ type complaint struct {
 	lines   int
 }
 
-func (w *Watch) readsLogs() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.system != nil && (w.fixed.IsZero() || (w.waiting != nil && w.waiting.isQuiet()))
-}
-
-func (w *Watch) readLog(ctx context.Context, c *container) error {
-	return w.inside.Lines(ctx, c.name, c.log.read, func(line containers.Line) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-
-		c.log.read = later(c.log.read, line.At)
-		if w.system != nil && !w.isOutside(c) {
-			c.noteRuntimeError(line, w.system)
-		}
-		if !c.log.fixed.IsZero() {
-			c.log.compare(line)
-			return
-		}
-		c.log.learn(line)
-		w.novelty = later(w.novelty, c.log.lastNews)
-	})
-}
-
+// learn adds a line from before the first fault.
 func (l *logBook) learn(line containers.Line) {
 	if l.phrases == nil {
 		l.phrases = map[application.Phrase]*rhythm{}
@@ -215,8 +194,8 @@ func (l *logBook) mayHaveTimer(now time.Time) bool {
 	return false
 }
 
-// usualPhrases adds the phrases since a time to those that are known, and leaves out each whose series has ended. If they are too many, it prefers those
-// that were repeated.
+// usualPhrases returns the phrases for the baseline: the known ones and those logged since a time, without any that has stopped repeating.
+// If there are too many, it prefers those that were repeated.
 func (l *logBook) usualPhrases(since, now time.Time, known application.Phrases) application.Phrases {
 	var repeated, single application.Phrases
 	for _, phrase := range slices.Sorted(maps.Keys(l.phrases)) {
@@ -236,9 +215,9 @@ func (l *logBook) usualPhrases(since, now time.Time, known application.Phrases) 
 	return all
 }
 
-// fix ends the learning.
-func (l *logBook) fix(at time.Time, usual application.Phrases) {
-	l.fixed = at
+// freeze ends the learning. From now on, lines are compared with the usual phrases.
+func (l *logBook) freeze(at time.Time, usual application.Phrases) {
+	l.frozen = at
 	l.usual = usual
 	l.early = slices.Sorted(maps.Keys(l.phrases))
 	l.usualError = l.lastingError(at)
@@ -250,7 +229,7 @@ func (l *logBook) fix(at time.Time, usual application.Phrases) {
 // compare notes a line if it is a new error.
 func (l *logBook) compare(line containers.Line) {
 	fresh := slices.DeleteFunc(phrasesOf(line.Text), l.usual.Has)
-	if line.At.Before(l.fixed) || len(fresh) == 0 {
+	if line.At.Before(l.frozen) || len(fresh) == 0 {
 		return
 	}
 
@@ -338,16 +317,11 @@ func (l *logBook) allSeries(from, measured time.Time) (all []series) {
 			all = append(all, s)
 		}
 	}
-	slices.SortFunc(all, func(a, b series) int {
-		if a.count != b.count {
-			return b.count - a.count
-		}
-		return int(a.phrase) - int(b.phrase)
-	})
+	slices.SortFunc(all, func(a, b series) int { return cmp.Or(b.count-a.count, cmp.Compare(a.phrase, b.phrase)) })
 	return all
 }
 
-// lastErrorBetween skips the lines for which `isNoise` is true. An error is over if the container has then said that it is connected.
+// lastErrorBetween returns the last new error in a period that isn't noise. It finds none if the container has since logged a reconnect.
 func (l *logBook) lastErrorBetween(from, to time.Time, isNoise func(containers.Line) bool) (containers.Line, bool) {
 	for _, line := range slices.Backward(l.recent) {
 		if line.At.After(to) || isNoise(line) {
@@ -385,9 +359,9 @@ func (l *logBook) frequent() []application.Error {
 // repeatsMin is the number of lines from which an error counts as lasting.
 const repeatsMin = 3
 
-// judge waits until no new error is due any more. It gets when the latest look began, the container's moment.quietTime, and whether it
-// serves requests.
-func (l *logBook) judge(m moment, looked time.Time, quietTime time.Duration, serves bool) (found condition) {
+// check says whether all new errors have stopped, and returns a trouble if one has outlasted the deadline. `polled` is when the latest poll
+// began, quietTime is how long the log must be free of errors, and `serves` says whether the container serves requests.
+func (l *logBook) check(m moment, polled time.Time, quietTime time.Duration, serves bool) (found condition) {
 	if !m.isQuiet() {
 		return found
 	}
@@ -403,16 +377,16 @@ func (l *logBook) judge(m moment, looked time.Time, quietTime time.Duration, ser
 		if s.count > 0 {
 			found.since = later(found.since, s.last)
 		}
-		if m.fault != 0 && m.onDemand && serves { // its gaps are those between the lab's own requests
+		if m.fault != 0 && m.onDemand() && serves { // its gaps are those between the lab's own requests
 			s.gap = min(s.gap, steady)
 		}
-		due := max(quietTime, min(2*s.gap, m.bound), 2*s.quietGap)
-		if found.missing != "" || looked.Sub(s.last) >= due {
+		due := max(quietTime, min(2*s.gap, m.timeLimit), 2*s.quietGap)
+		if found.missing != "" || polled.Sub(s.last) >= due {
 			continue
 		}
 
 		found.missing = "logged: " + application.Shorten(s.example)
-		if s.count >= repeatsMin && s.last.After(m.weakLimit()) {
+		if s.count >= repeatsMin && s.last.After(m.weakDeadline()) {
 			detail := fmt.Sprintf("keeps logging a new error, %s in %v: %s", humanize.Count(s.lines, "time"),
 				s.last.Sub(s.first).Round(time.Second), application.Shorten(s.example))
 			found.trouble = m.weakTrouble(application.Complains, detail, s.first, application.Sign{Phrase: s.phrase})

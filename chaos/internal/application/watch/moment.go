@@ -1,40 +1,41 @@
 package watch
 
 import (
-	"slices"
 	"time"
 
 	"raftlab/chaos/internal/application"
 )
 
-// moment is all that a check may know beside its own observations. A check is a function of these two, and reads neither the clock nor
-// the Watch.
+// This file has what the checks of a container are given, and what they return. It changes no state.
+
+// wait describes one wait for a recovery.
+type wait struct {
+	fault    int       // whose heal began it; 0 at the end of the run
+	since    time.Time // all should work from now on
+	deadline time.Time // a symptom after this time is a failure
+	quiet    time.Time // no load has run since then; zero while it runs
+	until    time.Time // the wait does not end earlier
+	found    []trouble // by the wait under the load, which this one follows
+
+	stranded []string // the checks that this earlier wait has left without a result
+	overtime bool     // its deadline has passed, and the lab only measures how late the recovery is
+}
+
+func (a wait) isQuiet() bool { return !a.quiet.IsZero() }
+
+// decisive returns the time from which a health check can end a quiet wait.
+func (a wait) decisive() time.Time { return later(a.quiet.Add(steady), a.until) }
+
+// moment is all that a check of a container may know beside its own observations. A check is a function of these two, and doesn't read
+// the clock.
 type moment struct {
 	wait
 	timeline
 	fleet
-	now      time.Time
-	baseline *application.Baseline
-	ids      requestIDs
-
-	onDemand  bool      // see Watch.onDemand
-	tapped    bool      // see Watch.tapped
+	now       time.Time
 	loadFails bool      // a load has not worked for long enough since the heal
 	lastTrial time.Time // when the last trial of a batch began; zero without a batch
 }
-
-// momentOf needs w.mu.
-func (w *Watch) momentOf(a wait) moment {
-	m := moment{wait: a, timeline: w.timeline, fleet: w.fleet, now: time.Now(), baseline: w.baseline, ids: w.ids}
-	m.onDemand = w.onDemand()
-	m.tapped = w.tapped()
-	m.loadFails = w.failsSince(a.since, m.now)
-	m.lastTrial = w.trials.lastBegan()
-	return m
-}
-
-// now returns a moment outside of any wait. It needs w.mu.
-func (w *Watch) now() moment { return w.momentOf(wait{}) }
 
 // condition is how far a container has recovered, by one of its signs or by all.
 type condition struct {
@@ -44,47 +45,47 @@ type condition struct {
 	skipped bool      // a sign cannot be judged while the load fails
 }
 
-// weakTrouble is a trouble that counts only if the project does not show it without faults. The caller of the check names the container.
+// weakTrouble returns a trouble that is a weak sign. The caller of the check names the container.
 func (m moment) weakTrouble(symptom application.Symptom, detail string, since time.Time, sign application.Sign) trouble {
-	t := trouble{application.Trouble{Symptom: symptom, Detail: detail}, since}
-	if !m.firstFault.IsZero() {
+	t := trouble{Symptom: symptom, Detail: detail, since: since}
+	if m.hadFault() {
 		t.Sign = m.dated(sign, m.now)
 	}
 	return t
 }
 
-// weakLimit is the limit for connections and logs. A client that doubles its pauses may wait as long again as the fault has lasted.
-func (m moment) weakLimit() time.Time {
+// weakDeadline is the deadline for connections and logs. A client that backs off exponentially may wait as long again as the fault has lasted.
+func (m moment) weakDeadline() time.Time {
 	if m.groupBegan.IsZero() {
-		return m.limit
+		return m.deadline
 	}
-	return m.limit.Add(m.healed.Sub(m.backsOff))
+	return m.deadline.Add(m.healed.Sub(m.backoffBegan))
 }
 
-// signLimit is weakLimit for a connection or an ask of one container. The default bound leaves the slowest service the time for its start.
-// Once the container and its servers work, only its own start counts, and the pause that it may have reached until then.
-func (m moment) signLimit(c *container) time.Time {
+// signDeadline is the deadline for a habit or an ask of one container, and at most weakDeadline. The default time limit leaves the slowest
+// service the time for its start. Once this container and its servers work, only its own start counts, and its backoff until then.
+func (m moment) signDeadline(c *container) time.Time {
 	if m.overtime {
-		return m.limit
+		return m.deadline
 	}
 
 	ready := later(m.since, c.since)
 	start := c.usual.Start // without its wait for the servers
 	for _, server := range m.running() {
-		if !slices.ContainsFunc(c.links, func(l *link) bool { return l.server == server.state.Service }) {
+		if !c.connectsTo(server) {
 			continue
 		}
 		if server.symptom != "" {
-			return m.weakLimit()
+			return m.weakDeadline()
 		}
 		ready = later(ready, server.since)
 		start = min(start, c.usual.Start-server.usual.Start)
 	}
 
-	patience := max(boundMin, c.usual.Start+2*start)
-	own := later(ready, m.quiet).Add(patience + ready.Sub(m.backsOff))
-	if m.ownBound || own.After(m.weakLimit()) {
-		return m.weakLimit()
+	patience := max(timeLimitMin, c.usual.Start+2*start)
+	own := later(ready, m.quiet).Add(patience + ready.Sub(m.backoffBegan))
+	if m.hasUserLimit || own.After(m.weakDeadline()) {
+		return m.weakDeadline()
 	}
 	return own
 }
@@ -92,9 +93,9 @@ func (m moment) signLimit(c *container) time.Time {
 // quietTime returns how long a container needs to log an error, if its periodic work fails. A slow timer is worth a whole wait only at the
 // end of the run.
 func (m moment) quietTime(c *container) time.Duration {
-	period := c.usual.LogEvery + lookEvery
+	period := c.usual.LogEvery + pollEvery
 	if m.fault != 0 {
-		period = min(period, m.bound)
+		period = min(period, m.timeLimit)
 	}
 	return max(steady, period)
 }

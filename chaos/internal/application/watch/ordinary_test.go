@@ -158,7 +158,7 @@ func TestAHealthCheckThatHasNeverPassedIsNamedAndDoesNotCount(t *testing.T) {
 			state: func(_ string, _ time.Duration, s *containers.State) { s.Unhealthy = true }},
 	} {
 		r, err := p.run(t, application.System{})
-		if err != nil || len(r.Troubles()) > 0 || r.Bound != boundMin || !strings.Contains(r.DataChecked(), "api fails its health check") {
+		if err != nil || len(r.Troubles()) > 0 || r.Bound != timeLimitMin || !strings.Contains(r.DataChecked(), "api fails its health check") {
 			t.Errorf("%s: the troubles are %v within %v, the error is %v, and a PASS says: %s", name, r.Troubles(), r.Bound, err, r.DataChecked())
 		}
 	}
@@ -226,15 +226,17 @@ func TestAPassNamesANewErrorThatEndsOnlyWithTheLoad(t *testing.T) {
 }
 
 func TestAFailureAtTheStartDoesNotLetOneSuccessCountAsARecovery(t *testing.T) {
-	var l load
-	l.note(time.Now(), "", true)
-	l.note(time.Now(), "refused", true)
+	l := load{proven: map[string]time.Time{}, refuted: map[string]loadFailure{}}
+	var run timeline
+	l.note("", time.Now(), "", &run)
+	l.note("", time.Now(), "refused", &run)
 	for range 2 * streak {
-		l.note(time.Now(), "", true)
+		l.note("", time.Now(), "", &run)
 	}
+	run.warm = true
 	healed := time.Now()
-	l.note(healed, "refused", false)
-	l.note(healed, "", false)
+	l.note("", healed, "refused", &run)
+	l.note("", healed, "", &run)
 	if l.worksSince(healed, time.Now()) {
 		t.Errorf("the load works after one success, want %d in a row", streak)
 	}

@@ -10,20 +10,14 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file tells a slow recovery from none, and late work from lost work. The verdict is decided by then:
-// a service that is back after its limit has still failed.
+// This file tells a slow recovery from none, and late work from lost work. The verdict is decided by then: a service that is back after its
+// deadline has still failed. The file sets the recoverer's overtime, the Lateness of troubles and invariants, and the timeline's wait. It
+// also stops the logBooks from collecting lines to quote.
 
-// overtime is the watch after a failure.
+// overtime is the time for which the lab goes on watching after a failure.
 type overtime struct {
 	length time.Duration   // from the heal; zero if the run has had none
 	age    application.Age // of the copy before it, which is all that the control must reach
-}
-
-func (o overtime) record(r *application.Record) {
-	if o.length > 0 {
-		r.Overtime = o.length
-		r.Age = o.age
-	}
 }
 
 // mayRecover has the symptoms that time can end.
@@ -51,54 +45,51 @@ func (r recovery) overdue(links []application.Link) (all []*trouble, underLoad b
 	return all, underLoad
 }
 
-// watchOvertime goes on watching what has failed, if the hunt or the replayed run says so. While a service does not work, work that is
-// not done says nothing.
-func (w *Watch) watchOvertime(ctx context.Context) {
-	w.mu.Lock()
-	var failed recovery
-	for _, r := range w.recoveries {
-		if r.failed() {
-			failed = r
-		}
-	}
-	troubles, underLoad := failed.overdue(slices.Concat(w.links(), w.baseline.LoadLinks()))
-	undone := sets.Filter(w.invariants, func(i *invariant) bool {
-		hasFailed := i.Output != "" || len(w.damages.wrong[i.Name]) > 0
+// watchOvertime goes on watching what has failed, if the hunt or the replayed run asks for that. While a service doesn't work,
+// unfinished work says nothing.
+func (rc *recoverer) watchOvertime(ctx context.Context) {
+	rc.lock()
+	failed := rc.findings.failure()
+	troubles, underLoad := failed.overdue(rc.fleet.allLinks())
+	undone := sets.Filter(rc.invariants.all, func(i *invariant) bool {
+		hasFailed := i.Output != "" || len(rc.damages.wrong[i.Name]) > 0
 		return i.Eventually && hasFailed && !i.Faultless && !failed.failed()
 	})
-	hadFault := !w.firstFault.IsZero()
-	healed := w.healed
-	w.mu.Unlock()
+	hadFault := rc.timeline.hadFault()
+	healed := rc.timeline.healed
+	age := rc.workload.age()
+	rc.unlock()
 	if !hadFault || ctx.Err() != nil {
 		return
 	}
 
-	length := overtimeFor(w.system, troubles, undone)
+	length := overtimeFor(rc.system, troubles, undone)
 	end := healed.Add(length)
 	if !end.After(time.Now()) {
 		return
 	}
-	w.overtime = overtime{length, w.Age()}
 
-	w.pauseLoad(ctx)
+	rc.overtime = overtime{length, age}
+
+	rc.workload.pause(ctx)
 	if len(undone) > 0 {
-		w.watchUndone(ctx, undone, healed, end)
+		rc.watchUndone(ctx, undone, healed, end)
 	} else {
-		w.watchTroubles(ctx, troubles, failed.wait, underLoad, end)
+		rc.watchTroubles(ctx, troubles, failed.wait, underLoad, end)
 	}
 }
 
-// watchUndone executes invariants until they print nothing at all. Their results change no verdict.
-func (w *Watch) watchUndone(ctx context.Context, undone []*invariant, healed, end time.Time) {
+// watchUndone runs invariants until they print nothing at all, or until `end`.
+func (rc *recoverer) watchUndone(ctx context.Context, undone []*invariant, healed, end time.Time) {
 	const pause = 4 * time.Second
 
 	for len(undone) > 0 && ctx.Err() == nil {
 		now := time.Now()
 		undone = slices.DeleteFunc(undone, func(i *invariant) bool {
-			found := w.tryUnfiltered(ctx, i)
+			found := rc.invariants.tryUnfiltered(ctx, i)
 
-			w.mu.Lock()
-			defer w.mu.Unlock()
+			rc.lock()
+			defer rc.unlock()
 			switch {
 			case found.ran && found.output == "":
 				i.BackAfter = now.Sub(healed)
@@ -113,65 +104,49 @@ func (w *Watch) watchUndone(ctx context.Context, undone []*invariant, healed, en
 	}
 }
 
-// tryUnfiltered is like try, but its output also has the requests that were wrong before, and it records nothing.
-func (w *Watch) tryUnfiltered(ctx context.Context, i *invariant) result {
-	ctx, cancel := context.WithTimeout(ctx, 2*w.bound)
-	defer cancel()
-
-	for _, host := range i.hosts {
-		out, err := w.execute(ctx, i, host)
-		violation, problem := read(out, true)
-		if err != nil || problem != "" {
-			return result{}
-		}
-		if violation != "" {
-			return result{output: violation, ran: true}
-		}
-	}
-	return result{ran: true}
-}
-
-// watchTroubles repeats the wait that has found them, until each has been gone for a while.
-func (w *Watch) watchTroubles(ctx context.Context, troubles []*trouble, a wait, underLoad bool, end time.Time) {
+// watchTroubles repeats the wait that has found some troubles, until each has been gone for a while, or until `end`.
+func (rc *recoverer) watchTroubles(ctx context.Context, troubles []*trouble, a wait, underLoad bool, end time.Time) {
 	if underLoad {
 		a.quiet = time.Time{}
-		w.resumeLoad()
+		rc.workload.resume()
 	}
 	a.overtime = true
-	a.limit = end.Add(end.Sub(a.since)) // no further trouble is due
+	a.deadline = end.Add(end.Sub(a.since)) // no further trouble is due
 
-	w.mu.Lock()
-	w.asked = time.Now()
-	w.waiting = &a
-	for _, c := range w.containers {
-		c.log.quotedUntil = w.asked
+	rc.lock()
+	t := rc.timeline
+	t.waitBegan = time.Now()
+	t.waiting = &a
+	for _, c := range rc.fleet.containers {
+		c.log.quotedUntil = t.waitBegan
 	}
-	w.mu.Unlock()
+	rc.unlock()
 
 	returns := make([]comeback, len(troubles))
-	w.until(ctx, func() bool {
+	rc.until(ctx, func() bool {
 		now := time.Now()
-		for i, t := range troubles {
-			returns[i].note(w.conditionOf(*t, a), now, w.bound/3)
+		for i, trouble := range troubles {
+			returns[i].note(rc.conditionOf(*trouble, a), now, t.timeLimit/3)
 		}
 		isOpen := func(c comeback) bool { return !c.lasts && (now.Before(end) || !c.seen.IsZero()) }
 		return !slices.ContainsFunc(returns, isOpen)
 	})
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.waiting = nil
-	for i, t := range troubles {
+	rc.lock()
+	defer rc.unlock()
+	t.waiting = nil
+	for i, trouble := range troubles {
 		back := returns[i]
 		switch {
 		case back.lasts:
-			t.BackAfter = back.after(a.since, w.bound)
-		case back.seen.IsZero() && w.stillFails(*t, a):
-			t.BrokenAfter = time.Since(a.since)
+			trouble.BackAfter = back.after(a.since, t.timeLimit)
+		case back.seen.IsZero() && rc.workload.stillFails(*trouble, a):
+			trouble.BrokenAfter = time.Since(a.since)
 		}
 	}
 }
 
+// overtimeFor returns the length of the overtime, which the hunt or the replayed run decides.
 func overtimeFor(system *application.System, troubles []*trouble, undone []*invariant) time.Duration {
 	var checks []string
 	for _, t := range troubles {
@@ -190,27 +165,28 @@ func overtimeFor(system *application.System, troubles []*trouble, undone []*inva
 	return system.Overtime
 }
 
-// conditionOf judges the container or the load of a trouble again. It needs w.mu.
-func (w *Watch) conditionOf(t trouble, a wait) condition {
+// conditionOf checks the container or the load of a trouble again.
+func (rc *recoverer) conditionOf(t trouble, a wait) condition {
 	if t.Symptom == application.LoadFails {
-		found, _ := w.judgeLoad(w.loadOf(t.Service), a)
+		found, _ := rc.workload.checkLoad(rc.workload.loadOf(t.Service), a)
 		return found
 	}
 
-	c := w.containerNamed(t.Container)
-	if !c.looked.After(w.asked) {
+	c := rc.fleet.containerNamed(t.Container)
+	if !c.polled.After(rc.timeline.waitBegan) {
 		return condition{missing: "a look"}
 	}
-	return w.judgeContainer(c, w.momentOf(a))
+	return rc.waiter.checkContainer(c, rc.waiter.momentOf(a))
 }
 
 // comeback follows one trouble through the overtime.
 type comeback struct {
-	seen  time.Time // since then, each judgement has found it gone; zero while it is there
+	seen  time.Time // since then, each check has found it gone; zero while it is there
 	since time.Time // see condition
 	lasts bool      // it has been gone for long enough
 }
 
+// note records one check. A trouble is over when it has been gone for the time `enough`.
 func (c *comeback) note(found condition, now time.Time, enough time.Duration) {
 	switch {
 	case c.lasts:
@@ -223,9 +199,9 @@ func (c *comeback) note(found condition, now time.Time, enough time.Duration) {
 	}
 }
 
-// after returns the time from the heal to the comeback. Some signs have no date, and then the judgement that saw it counts.
-func (c comeback) after(healed time.Time, bound time.Duration) time.Duration {
-	if c.since.Sub(healed) > bound {
+// after returns the time from the heal to the comeback. Some signs have no date, and then the check that saw it counts.
+func (c comeback) after(healed time.Time, timeLimit time.Duration) time.Duration {
+	if c.since.Sub(healed) > timeLimit {
 		return c.since.Sub(healed)
 	}
 	return c.seen.Sub(healed)

@@ -33,7 +33,7 @@ func TestAnOvertimeTellsASlowRecoveryFromNone(t *testing.T) {
 			}
 
 			got := r.Troubles()[0]
-			isSlow := (got.BackAfter-late).Abs() <= overtimeEvery+2*lookEvery && got.BrokenAfter == 0
+			isSlow := (got.BackAfter-late).Abs() <= overtimeEvery+2*pollEvery && got.BrokenAfter == 0
 			isBroken := got.BackAfter == 0 && got.BrokenAfter >= overtime
 			if until == late && !isSlow || until == never && !isBroken {
 				t.Errorf("%s for %v: back after %v, still broken after %v", name, until, got.BackAfter, got.BrokenAfter)

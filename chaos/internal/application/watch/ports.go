@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +10,8 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/internal/sets"
 )
+
+// This file learns how the ports of a container answer, and compares later answers with that. It changes only the container's portBook.
 
 // portBook is what the lab knows about the ports of a container.
 type portBook struct {
@@ -22,10 +23,7 @@ type portBook struct {
 	unopened  []int // exposed ones for which the lab has waited in vain
 }
 
-func newPortBook() portBook {
-	return portBook{ports: map[int]application.Port{}, plain: map[int]bool{}}
-}
-
+// answers returns the usual answers, sorted by port.
 func (b *portBook) answers() (ports []application.Port) {
 	for _, number := range slices.Sorted(maps.Keys(b.ports)) {
 		ports = append(ports, b.ports[number])
@@ -40,40 +38,6 @@ func (b *portBook) noteAnswer(port application.Port) (hasImproved bool) {
 	return port.Answer.Serves() && (!before.Serves() || port.Answer.IsHTTP() != before.IsHTTP())
 }
 
-// lookAtPorts asks each published port. Until a port has served, the lab keeps learning its answer.
-func (w *Watch) lookAtPorts(ctx context.Context, c *container) (seen sight) {
-	for _, number := range c.state.Ports {
-		path := w.system.PathAt(c.state.Service, number)
-		if path == application.Unasked {
-			continue
-		}
-
-		w.mu.Lock()
-		usual := c.ports[number]
-		learns := w.baseline == nil || (w.fixed.IsZero() && !usual.Answer.Serves())
-		w.mu.Unlock()
-		if !learns && usual.Answer == application.Closed {
-			continue
-		}
-
-		endpoint, err := w.inside.Endpoint(ctx, c.name, number)
-		if err != nil {
-			return unseen(err)
-		}
-		usual.Number = number
-		usual.Path = path
-		if learns {
-			seen = cmp.Or(seen, w.learnPort(ctx, c, endpoint, usual))
-			continue
-		}
-		seen = judgeAnswer(w.ask.again(ctx, endpoint, usual), usual)
-		if seen.symptom != "" {
-			return seen
-		}
-	}
-	return seen
-}
-
 // again asks a port in the way in which it has usually answered.
 func (ask asker) again(ctx context.Context, endpoint string, usual application.Port) application.Answer {
 	how := schemeOf(usual)
@@ -83,13 +47,14 @@ func (ask asker) again(ctx context.Context, endpoint string, usual application.P
 	return ask(ctx, endpoint, how, usual.Path)
 }
 
-func judgeAnswer(answer application.Answer, usual application.Port) sight {
+// checkAnswer returns a symptom if a port answers worse than usual.
+func checkAnswer(answer application.Answer, usual application.Port) observation {
 	now := usual
 	now.Answer = answer
-	if now.Answer.AsGoodAs(usual.Answer) {
-		return sight{}
+	if answer.AsGoodAs(usual.Answer) {
+		return observation{}
 	}
-	return sight{application.Refuses, fmt.Sprintf("%s on port %d; without faults, it %s", now.Says(), usual.Number, usual.Says())}
+	return observation{application.Refuses, fmt.Sprintf("%s on port %d; without faults, it %s", now.Says(), usual.Number, usual.Says())}
 }
 
 func schemeOf(p application.Port) scheme {
@@ -99,26 +64,7 @@ func schemeOf(p application.Port) scheme {
 	return plain
 }
 
-func (w *Watch) learnPort(ctx context.Context, c *container, endpoint string, before application.Port) sight {
-	port := w.ask.learn(ctx, endpoint, before, c.plain)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.fixed.IsZero() { // a fault has begun during the question
-		return sight{}
-	}
-
-	_, askedBefore := c.ports[port.Number]
-	if c.noteAnswer(port) {
-		w.showsSign(c, askedBefore)
-	}
-	if !port.Answer.Serves() && w.baseline == nil && w.patient() {
-		return sight{application.Starting, fmt.Sprintf("%s on port %d", port.Says(), port.Number)}
-	}
-	return sight{}
-}
-
-// learn returns what a port that has answered so before usually answers. It adds to `isPlain`: see portBook.
+// learn asks a port again, and returns what now counts as its usual answer. `isPlain` is portBook.plain, to which it may add the port.
 func (ask asker) learn(ctx context.Context, endpoint string, before application.Port, isPlain map[int]bool) application.Port {
 	port := before
 	port.Answer = ask(ctx, endpoint, schemeOf(port), port.Path)
@@ -129,7 +75,7 @@ func (ask asker) learn(ctx context.Context, endpoint string, before application.
 	if port.Answer == application.Silent && before.Answer != application.Closed {
 		port.Answer = before.Answer
 	}
-	if port.Answer == http.StatusTooManyRequests && before.Answer.Serves() { // the lab's own questions have caused it
+	if port.Answer == http.StatusTooManyRequests && before.Answer.Serves() { // the lab's own requests have caused it
 		port.Answer = before.Answer
 	}
 	return port
@@ -161,9 +107,7 @@ const ephemeralMin = 32768
 
 // unpublished returns the fixed ports at which the container listens, and that the lab cannot ask.
 func (c *container) unpublished() []int {
-	return slices.DeleteFunc(slices.Clone(c.listening), func(port int) bool {
-		return port >= ephemeralMin || slices.Contains(c.state.Ports, port)
-	})
+	return sets.Filter(c.listening, func(port int) bool { return port < ephemeralMin && !slices.Contains(c.state.Ports, port) })
 }
 
 // noteListeners reports whether the container listens at an unpublished port for the first time.
@@ -174,28 +118,28 @@ func (c *container) noteListeners(listening []int) (isNews bool) {
 	return len(c.listened) > before
 }
 
-// judgeListeners compares the ports that are not published with the baseline.
-func (c *container) judgeListeners(t timeline, f fleet) sight {
+// checkListeners returns a symptom if the container doesn't listen on an unpublished port of its baseline.
+func (c *container) checkListeners(t *timeline, f *fleet) observation {
 	for _, port := range c.usual.Listens {
-		// In a new copy, another replica may lead. fixBaseline then forgets the port.
-		givenUp := t.fixed.IsZero() && c.looked.Sub(t.began) > t.bound
+		// In a new copy, another replica may be the leader. freezeBaseline then forgets the port.
+		givenUp := t.frozen.IsZero() && c.polled.Sub(t.began) > t.timeLimit
 		if !slices.Contains(c.listening, port) && !givenUp && !f.listenerHasMoved(port) {
-			return sight{application.Refuses, fmt.Sprintf("does not listen on port %d; without faults, it does", port)}
+			return observation{application.Refuses, fmt.Sprintf("does not listen on port %d; without faults, it does", port)}
 		}
 	}
-	return sight{}
+	return observation{}
 }
 
 // listenerHasMoved reports whether another container has taken over a port, as the new leader of ZooKeeper does.
 func (f fleet) listenerHasMoved(port int) bool {
-	return slices.ContainsFunc(f.running(), func(other *container) bool {
+	return f.any(func(other *container) bool {
 		return slices.Contains(other.unpublished(), port) && !slices.Contains(other.usual.Listens, port)
 	})
 }
 
-// awaitExposed waits for the ports that the compose file exposes. Those of the image count only while the container shows no sign of work,
-// as a database in its first setup: workers often share the image of a server, and never open its ports.
-func (c *container) awaitExposed(patient bool) sight {
+// awaitExposed returns a symptom while a port that the compose file exposes is closed. Those of the image count only while the container
+// shows no sign of work, like a database in its first setup: workers often share the image of a server, and never open its ports.
+func (c *container) awaitExposed(isStarting bool) observation {
 	connects := slices.ContainsFunc(c.links, func(l *link) bool { return l.uses.count > 0 })
 	hasSign := len(c.state.Ports) > 0 || len(c.listening) > 0 || c.hasHealthCheck() || connects
 
@@ -203,12 +147,10 @@ func (c *container) awaitExposed(patient bool) sight {
 	if hasSign {
 		awaited = c.state.Declared
 	}
-	c.unopened = slices.DeleteFunc(slices.Clone(awaited), func(port int) bool {
-		return slices.Contains(c.listening, port) || slices.Contains(c.state.Ports, port)
-	})
+	c.unopened = sets.Except(awaited, slices.Concat(c.listening, c.state.Ports))
 
-	if len(c.unopened) > 0 && patient {
-		return sight{application.Starting, fmt.Sprintf("does not listen on its exposed port %d", c.unopened[0])}
+	if len(c.unopened) > 0 && isStarting {
+		return observation{application.Starting, fmt.Sprintf("does not listen on its exposed port %d", c.unopened[0])}
 	}
-	return sight{}
+	return observation{}
 }

@@ -2,119 +2,93 @@ package watch
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/backend/containers"
 )
 
-// This file judges what the looks at a container have shown: its symptom and its restarts.
+// This file turns the Docker daemon's state of a container into a symptom. It changes the container's state, restarts and job mark, and notes
+// in the timeline when one of them is new.
 
-// judgeSymptom judges the process, the health check and the ports.
-func (c *container) judgeSymptom(m moment) condition {
-	if c.symptom == "" {
-		found := condition{since: later(m.since, c.since)}
-		stay := c.stay(m)
-		switch {
-		case c.hasHealthCheck() && c.health.missing(m) != "":
-			found.missing = c.health.missing(m)
-		case c.looked.Sub(found.since) < stay:
-			found.missing = fmt.Sprintf("must keep working for %v", humanize.Duration(stay))
-		}
-		return found
+// pollProcess records the state of a container, and returns the symptom that it shows. It acquires the lock.
+func (o *observer) pollProcess(c *container, state containers.State, began time.Time) observation {
+	o.lock()
+	defer o.unlock()
+
+	restarted := o.noteRestart(c, state)
+	c.state = state
+	c.service = state.Service
+	if o.timeline.activeFaults == 0 && o.timeline.healed.Before(began) {
+		c.stopped = false
 	}
 
-	// A wait can outlast its limit while another service is slow. One slow answer at that time is no failure.
-	relapses := 0
-	for _, o := range c.outages {
-		if o.to.After(m.limit) {
-			relapses++
-		}
-	}
-	lasts := c.troubleSince.Before(m.limit) || m.now.Sub(c.troubleSince) > m.bound || relapses > 0
-
-	found := condition{missing: c.detail}
-
-	isCurrent := c.looked.After(m.since) // on a full machine, the first look after the heal can outlast the limit
-	isOverdue := m.now.After(m.limit) && isCurrent && lasts
-	if isOverdue && c.symptom != application.Restarts { // judgeRestarts counts those
-		found.trouble = c.troubleNow(m)
-	}
-	return found
-}
-
-// stay returns for how long a container must work until it would have shown a failure.
-func (c *container) stay(m moment) time.Duration {
-	if !m.isQuiet() && m.onDemand { // the wait without the load follows
-		return 0
-	}
-	if !m.isQuiet() || !m.concerns(c) {
-		return steady
-	}
-
-	stay := m.quietTime(c)
-	isNewProcess := c.state.Started.After(m.groupBegan) && !c.recycled.Equal(c.state.Started)
 	switch {
-	case isNewProcess && showsWork(c.usual, c):
-		return max(stay, min(c.usual.Start, m.bound))
-	case isNewProcess: // nothing tells when it has started
-		return max(stay, c.usual.Start+steady, m.bound)
+	case state.Paused:
+		return observation{application.Paused, "is paused"}
+	case state.Restarting:
+		return observation{application.Restarts, fmt.Sprintf("keeps restarting; its last exit code was %d", state.Exit)}
+	case !state.Running:
+		return o.classifyExit(c)
+	case restarted:
+		return observation{application.Restarts, "keeps restarting"}
+	case o.awaitsExit(c):
+		return observation{application.Starting, "looks like a job and has not exited yet"}
 	}
-	return stay
+	return observation{}
 }
 
-// judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.
-func (c *container) judgeRestarts(m moment) condition {
-	restarts := c.restartsSince(m.since)
-	if len(restarts) == 0 {
-		return condition{}
+// noteRestart reports whether the restart policy has restarted the container since the last poll, and sooner than in the baseline.
+func (o *observer) noteRestart(c *container, state containers.State) bool {
+	isNew := !c.state.Started.IsZero() && !state.Started.Equal(c.state.Started)
+	if !isNew || c.stopped || c.revived {
+		return false
 	}
 
-	last := restarts[len(restarts)-1]
-	lasting := 2 * steady
-	endedWithoutFault := last.at.Add(-last.life).After(m.since.Add(-steady)) || last.at.After(m.since.Add(m.bound/2))
-	if endedWithoutFault { // otherwise the fault may have ended a process of any age
-		lasting = max(lasting, 2*min(last.life, m.bound))
+	r := restart{at: state.Started, life: state.Started.Sub(c.state.Started)}
+	usual := c.usual.Recycles(r.life)
+	if usual {
+		c.recycled = r.at
 	}
-	found := condition{since: last.at}
-	if c.looked.Sub(last.at) >= lasting && !c.state.Restarting {
-		return found
+	if len(c.restarts) < 2 {
+		o.timeline.lastNews = time.Now()
 	}
-
-	found.missing = "has restarted, and must keep running"
-	endedAgain := last.at.After(m.limit) || (c.state.Restarting && m.now.After(m.limit))
-	if len(restarts) >= 2 && endedAgain && !c.isDown() {
-		detail := fmt.Sprintf("is crash-looping: %d restarts since the heal; its last process lived for %v",
-			len(restarts), humanize.Duration(last.life))
-		found.trouble = m.weakTrouble(application.Restarts, detail, c.loopBegan(), application.Sign{Life: last.life})
+	if !usual || o.timeline.frozen.IsZero() {
+		c.restarts = append(c.restarts, r)
 	}
-	return found
+	return !usual
 }
 
-// loopBegan returns when the first process of the latest row of restarts began. The lab may have taken this process for recovered.
-func (c *container) loopBegan() time.Time {
-	first := len(c.restarts) - 1
-	began := func(r restart) time.Time { return r.at.Add(-r.life) }
-	for first > 0 && began(c.restarts[first]).Equal(c.restarts[first-1].at) && c.restarts[first-1].life <= 2*c.restarts[first].life {
-		first--
+// awaitsExit reports whether a container is probably a job, so that no fault may begin until it has exited.
+func (o *observer) awaitsExit(c *container) bool {
+	if o.fleet.baseline != nil {
+		return o.timeline.frozen.IsZero() && slices.Contains(o.fleet.baseline.Jobs, c.name)
 	}
-	return began(c.restarts[first])
+	serves := c.state.Healthy || len(c.state.Ports) > 0 || len(c.listening) > 0
+	return o.timeline.isStarting() && c.looksLikeJob() && !serves
 }
 
-// troubleNow describes the symptom that a container has now.
-func (c *container) troubleNow(m moment) trouble {
-	if m.isOutside(c) { // the lab cannot judge its clients without it
-		return c.trouble(application.Unseen, "is outside, and "+c.detail, c.troubleSince)
+// classifyExit decides whether a container that has exited is a job, or is down.
+func (o *observer) classifyExit(c *container) observation {
+	state := c.state
+	isTool := o.fleet.hostsLoad(c) && toolName.MatchString(c.name)
+	hasFinished := state.Exit == 0 && (len(state.Ports) == 0 || c.looksLikeJob())
+	if o.fleet.baseline != nil && !slices.Contains(o.fleet.baseline.Jobs, c.name) {
+		hasFinished = hasFinished && time.Since(o.timeline.began) >= o.fleet.baseline.Watched // in another copy, it still ran at this age
 	}
 
-	t := c.trouble(c.symptom, c.detail, c.troubleSince)
-	mayBeJob := c.isDown() && c.state.Exit == 0 && len(c.state.Ports) == 0 && c.state.Started.Before(m.firstFault)
-	if mayBeJob {
-		t.Sign = m.dated(application.Sign{}, m.now)
+	switch {
+	case o.timeline.frozen.IsZero() && (isTool || hasFinished):
+		c.job = true
+		o.timeline.lastNews = time.Now()
+		return observation{}
+	case c.stopped:
+		return observation{application.Down, "is stopped by the fault"}
+	case state.Exit == 0 && !state.Policy:
+		return observation{application.Down, "exited with code 0, and nothing restarts it"}
+	case state.Policy:
+		return observation{application.Down, fmt.Sprintf("exited with code %d, and its restart policy does not restart it", state.Exit)}
 	}
-	return t
-}
-
-func (c *container) trouble(symptom application.Symptom, detail string, since time.Time) trouble {
-	return trouble{application.Trouble{Service: c.state.Service, Container: c.name, Symptom: symptom, Detail: detail}, since}
+	return observation{application.Down, fmt.Sprintf("exited with code %d and has no restart policy", state.Exit)}
 }

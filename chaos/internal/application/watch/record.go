@@ -10,67 +10,75 @@ import (
 	"raftlab/chaos/internal/humanize"
 )
 
-// Stop ends all looks, and returns what the Watch has seen. The clock of the run began at `zero`.
+// This file ends the watch, and writes the state of all parts into a record. By then no other goroutine is left, so it needs no lock. It
+// reads the rest of each log, closes each container's last outage, and adds late crashes and quoted lines to the recoveries.
+
+// Stop ends all polls, and returns what the Watch has seen. The clock of the run began at `zero`.
 func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	w.stop()
-	w.followers.Wait()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineTimeout)
+	w.goroutines.Wait()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemonTimeout)
 	defer cancel()
 
-	r := &application.Record{Jobs: w.Jobs(), Links: w.links(), Bound: w.currentBound(), Age: w.Age(), Ended: time.Since(zero)}
-	w.overtime.record(r)
+	r := &application.Record{Jobs: w.Jobs(), Links: w.fleet.links(), Bound: w.learner.currentTimeLimit(), Age: w.Age(), Ended: time.Since(zero)}
+	if o := w.recoverer.overtime; o.length > 0 {
+		r.Overtime = o.length
+		r.Age = o.age
+	}
 	if w.system != nil {
 		r.Load = w.system.Load
 		r.Regression = w.system.Regression
-		r.Baseline = w.baseline
+		r.Baseline = w.fleet.baseline
 		r.Untapped = humanize.Error(w.listener.Err())
 		r.Blind = w.listener.Blind()
 	}
 
-	for _, c := range w.checked() {
-		if w.system != nil || !w.firstFault.IsZero() {
-			_ = w.readLog(ctx, c) // the run reports a log that cannot be read
+	recoveries := w.findings.recoveries
+	for _, c := range w.fleet.checked() {
+		if w.system != nil {
+			_ = w.observer.readLog(ctx, c) // the run reports a log that cannot be read
 		}
-		if len(w.recoveries) > 0 {
-			w.recoveries[len(w.recoveries)-1].addLateCrash(c)
+		if len(recoveries) > 0 {
+			recoveries[len(recoveries)-1].addLateCrash(c)
 		}
-		r.Containers = append(r.Containers, w.recordOf(c, zero))
-		if c.polled.IsZero() {
-			r.Unlinked = cmp.Or(r.Unlinked, humanize.Error(c.unlinked))
+		r.Containers = append(r.Containers, w.fleet.recordOf(c, zero))
+		if c.socketsRead.IsZero() {
+			r.Unlinked = cmp.Or(r.Unlinked, humanize.Error(c.socketsErr))
 		}
 	}
 
-	for _, done := range w.recoveries {
+	for _, done := range recoveries {
 		for i, t := range done.troubles {
-			done.troubles[i].Logged = w.errorBehind(t, done, w.baseline.LoadLinks(), zero)
+			done.troubles[i].Logged = w.fleet.errorBehind(t, done, zero)
 		}
 		r.Recoveries = append(r.Recoveries, done.record(zero))
 	}
-	for _, s := range w.suspicions {
+	for _, s := range w.findings.suspicions {
 		r.Suspicions = append(r.Suspicions, s.Suspicion)
 	}
-	for _, i := range w.invariants {
+	for _, i := range w.invariants.all {
 		found := i.record(zero)
-		found.Lines = w.linesAbout(ctx, found.Output, zero)
+		found.Lines = w.observer.linesAbout(ctx, found.Output, zero)
 		r.Invariants = append(r.Invariants, found)
 	}
 	w.recordDamage(ctx, r, zero)
 	if r.Baseline != nil {
 		r.Compared = w.listener.Compared(r.Baseline.Steps)
-		r.Suspicions = append(r.Suspicions, w.suspectWork(r)...)
+		r.Suspicions = append(r.Suspicions, w.work.suspectWork(r)...)
 	}
 	w.trials.record(r, w.Broken())
 	r.CaughtUp = w.bursts.caughtUp
 	r.LockedOut = w.bursts.lockedOut
-	r.SecondCopies = w.secondCopies
+	r.SecondCopies = w.trials.secondCopies
 	r.SuspectSecondCopies()
 	return r
 }
 
-func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
+// recordOf returns what the record says about a container.
+func (f fleet) recordOf(c *container, zero time.Time) application.Container {
 	r := application.Container{
 		Name:         c.name,
-		Service:      cmp.Or(c.state.Service, c.name),
+		Service:      cmp.Or(c.service, c.name),
 		Movable:      c.state.Movable,
 		HealthCheck:  c.hasHealthCheck(),
 		NeverHealthy: c.health.useless,
@@ -81,46 +89,26 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 		Errors:       c.log.frequent(),
 		UnderLoad:    c.log.underLoad,
 		UsualError:   c.log.usualError,
-		NotObserved:  !w.observed(c) && !w.isOutside(c),
-		Outside:      w.isOutside(c),
+		NotObserved:  !f.observed(c) && !f.isOutside(c),
+		Outside:      f.isOutside(c),
 	}
 	for _, habit := range c.usual.Habits {
 		if habit.Every > 0 {
 			r.Uses = append(r.Uses, habit.String())
 		}
 	}
-	for _, ask := range c.asksForWork(w.tapped()) {
+	for _, ask := range f.asksForWork(c) {
 		r.Asks = append(r.Asks, ask.Message)
 	}
 	r.Asks = slices.Compact(r.Asks) // several shapes have one name
 
-	c.note(sight{}, time.Now())
+	c.note(observation{}, time.Now())
 	for _, o := range c.outages {
 		if o.to.After(zero) {
 			r.Outages = append(r.Outages, application.Span{From: max(0, o.from.Sub(zero)), To: o.to.Sub(zero), Symptom: o.symptom})
 		}
 	}
 	return r
-}
-
-// observed reports whether a container shows a sign of work. A process that only runs, listens or refuses requests shows none.
-func (w *Watch) observed(c *container) bool {
-	answers := slices.ContainsFunc(c.answers(), func(p application.Port) bool { return p.Answer.ShowsWork() })
-	if answers || c.hasHealthCheck() || len(c.asksForWork(w.tapped())) > 0 {
-		return true
-	}
-
-	for _, client := range w.running() {
-		for _, l := range client.links {
-			habit, _ := client.usual.Habit(l.server, l.port)
-			takesPart := client == c || l.server == c.state.Service
-			servesLoad := l.uses.loaded.count >= repeatsMin
-			if takesPart && (habit.Every > 0 || servesLoad) {
-				return true
-			}
-		}
-	}
-	return w.hostsLoad(c.state.Service) && len(c.listening) > 0
 }
 
 func (r recovery) record(zero time.Time) application.Recovery {
@@ -130,4 +118,33 @@ func (r recovery) record(zero time.Time) application.Recovery {
 		found.Troubles = append(found.Troubles, t.Trouble)
 	}
 	return found
+}
+
+// recordDamage adds the damage to a record that has its recoveries and invariants. The first damage of a check becomes its failure, unless
+// it has another one.
+func (w *Watch) recordDamage(ctx context.Context, r *application.Record, zero time.Time) {
+	for _, d := range w.damages.found {
+		kept := d.Damage
+		kept.At = d.at.Sub(zero)
+		kept.From = later(d.from, w.timeline.firstFault.Add(-steady)).Sub(zero)
+		r.Damage = append(r.Damage, kept)
+
+		for n := range r.Invariants {
+			i := &r.Invariants[n]
+			if i.Name == d.Check && i.Output == "" {
+				i.Output = d.Output
+				i.Scope = application.HitRequests
+				i.At = kept.At
+				i.Lines = w.observer.linesAbout(ctx, d.Output, zero)
+			}
+		}
+
+		isShown := slices.ContainsFunc(r.Troubles(), func(t application.Trouble) bool { return t.Check() == d.Check })
+		if d.trouble.OfWork() && !isShown {
+			t := d.trouble.Trouble
+			t.Detail = d.Output
+			t.Since = d.trouble.since.Sub(zero)
+			r.Recoveries[d.recovery].Troubles = append(r.Recoveries[d.recovery].Troubles, t)
+		}
+	}
 }

@@ -10,14 +10,14 @@ import (
 	"raftlab/chaos/internal/wire/protocol"
 )
 
-// The name or the shape of an ask may change although the work goes on. A consumer subscribes to replies:kqzvwm in place of replies:xbkdpq,
-// and no rule can tell such a token from a word. A poller adds a condition once it has a cursor. So a similar request that the baseline
-// lacks replaces one that has ceased.
+// This file recognizes an ask under a new name or shape. A consumer may subscribe to replies:kqzvwm in place of replies:xbkdpq, and no rule
+// can tell such a token from a word. A poller adds a condition once it has a cursor. So a similar request that the baseline lacks replaces
+// one that has ceased. Nothing here changes an observation.
 
 // isReplaced reports whether new requests have come since a time in place of an ask. One new subscription does not replace two lost ones.
 func (f fleet) isReplaced(c *container, ask application.Ask, since time.Time) bool {
-	return slices.ContainsFunc(f.running(), func(replica *container) bool {
-		return replica.state.Service == c.state.Service && replica.spare(ask, since, replica == c) > 0
+	return f.any(func(replica *container) bool {
+		return replica.service == c.service && replica.spare(ask, since, replica == c) > 0
 	})
 }
 
@@ -27,7 +27,7 @@ func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (cou
 		isCurrent := !m.asked.last.Before(since) && !(ask.ForWork && ask.Shape == 0 && m.idleAt.IsZero())
 		switch {
 		case !isCurrent || !resembles(ask, e, m.command):
-		case !c.isUsual(e) || m.excused:
+		case !c.isUsual(e) || m.tolerated:
 			count += max(1, m.standing)
 		case strings.Contains(e.message, "*"): // the decoder has recognised the new token, so two channels now have one name
 			count += max(0, m.standing-max(1, m.standingBefore))
@@ -39,7 +39,7 @@ func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (cou
 
 	for _, other := range c.usual.Asks {
 		request := c.request(other)
-		isLost := other.Waits && !request.excused && c.looked.Sub(request.asked.last) > silenceMax(other.Every)
+		isLost := other.Waits && !request.tolerated && c.polled.Sub(request.asked.last) > silenceMax(other.Every)
 		isRival := !(isOwn && other == ask) && resembles(ask, exchange{other.Server, other.Message, other.Shape, true}, other.Command)
 		if isLost && isRival {
 			count--
@@ -58,6 +58,7 @@ func (c *container) askedInThisCopy(ask application.Ask) rhythm {
 	return c.latestLike(ask, func(m *exchanged) bool { return ask.Waits && m.waits && m.asked.count >= repeatsMin })
 }
 
+// latestLike returns the most recent rhythm among an ask and those of its replacements for which `counts` is true.
 func (c *container) latestLike(ask application.Ask, counts func(*exchanged) bool) rhythm {
 	latest := c.request(ask).asked
 	for e, m := range c.messages {

@@ -2,7 +2,7 @@ package watch
 
 import "time"
 
-// rhythm describes when something has happened, such as a line in a log or the use of a connection.
+// rhythm describes when something has happened, such as a line in a log or the use of a connection. This file changes nothing else.
 type rhythm struct {
 	first, last time.Time
 	gap         time.Duration // the longest one
@@ -25,9 +25,9 @@ func (r *rhythm) add(at time.Time) {
 	r.count++
 }
 
-// goesOn reports whether it has happened more than once, and is not overdue. The lab sees it only at its next look.
+// goesOn reports whether it has happened more than once, and is not overdue. The lab sees it only at its next poll.
 func (r rhythm) goesOn(now time.Time) bool {
-	return r.count >= 2 && now.Sub(r.last) <= r.gap*3/2+2*lookEvery
+	return r.count >= 2 && now.Sub(r.last) <= r.gap*3/2+2*pollEvery
 }
 
 // regular reports whether it goes on, and has done so for about twice its longest gap. Two events alone may be steps of the start.

@@ -15,17 +15,18 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file executes the fault second-copy. A container that the lab adds runs only during the fault, so the baseline stays the measure
-// of the recovery, and the Watch does not follow it.
+// This file runs the fault second-copy: two containers of a service race for its work, and then one is stopped. It adds the result to the
+// trialLog, ends the run in the findings if the stop fails requests, and runs its races as trials of the stepper. A container that the lab
+// adds runs only during the fault, so it isn't polled, and the baseline still applies to the recovery.
 
 // secondCopy is the fault in progress.
 type secondCopy struct {
 	steps.SecondCopy
-	w        *Watch
+	stepper  *stepper
 	project  *tap.Project
 	replicas steps.Replicas
 	start    time.Duration // that a container of the service usually needs
-	serves   bool
+	serves   bool          // another service connects to it
 }
 
 // TrySecondCopy lets two containers of a service race for its work, and then stops one. Call Strike first. `planned` has the number of the
@@ -34,32 +35,34 @@ func (w *Watch) TrySecondCopy(ctx context.Context, planned steps.SecondCopy, r s
 	if err := w.listener.Err(); err != nil {
 		return planned, fmt.Errorf("the lab cannot see the messages between services: %w", err)
 	}
-	project, release := w.newProject()
+	project, release := w.stepper.newProject()
 	defer release()
 
-	w.mu.Lock()
-	named := w.containerNamed(planned.Replica)
-	s := &secondCopy{SecondCopy: planned, w: w, project: project, replicas: r, start: named.usual.Start, serves: w.isServer(named)}
-	s.Service = named.state.Service
-	s.Added = len(sets.Filter(w.running(), func(c *container) bool { return c.state.Service == s.Service })) == 1
-	s.Unpromised = s.Unpromised && !w.Broken() // it excuses no earlier failure
-	isAlone := w.striking == 1
-	w.mu.Unlock()
+	w.lock()
+	named := w.fleet.containerNamed(planned.Replica)
+	s := &secondCopy{SecondCopy: planned, stepper: w.stepper, project: project, replicas: r,
+		start: named.usual.Start, serves: w.fleet.isServer(named)}
+	s.Service = named.service
+	s.Added = len(sets.Filter(w.fleet.running(), func(c *container) bool { return c.service == s.Service })) == 1
+	s.Unpromised = s.Unpromised && !w.Broken() // it must not hide an earlier failure
+	isAlone := w.timeline.activeFaults == 1
+	w.unlock()
 	if !isAlone {
 		return planned, errors.New("another fault is active; schedule second-copy at least a second after it ends")
 	}
 
 	err := s.run(ctx)
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.secondCopies = append(w.secondCopies, s.SecondCopy)
+	w.lock()
+	defer w.unlock()
+	w.trials.secondCopies = append(w.trials.secondCopies, s.SecondCopy)
 	if application.FailsStop(s.SecondCopy) {
-		w.breakOff()
+		w.findings.breakOff()
 	}
 	return s.SecondCopy, err
 }
 
+// run takes the fault through its phases.
 func (s *secondCopy) run(ctx context.Context) (err error) {
 	if s.Added {
 		if err := s.add(ctx); err != nil {
@@ -72,7 +75,7 @@ func (s *secondCopy) run(ctx context.Context) (err error) {
 		}
 	}
 
-	s.w.beginSingle(ctx)
+	s.stepper.beginSingle(ctx)
 	if s.Added || !s.serves { // the replicas of a server race in each step-late
 		if err := s.race(ctx); err != nil {
 			return err
@@ -81,11 +84,12 @@ func (s *secondCopy) run(ctx context.Context) (err error) {
 	return s.stop(ctx)
 }
 
+// add creates a second container of the service.
 func (s *secondCopy) add(ctx context.Context) error {
-	double, err := s.w.inside.Double(ctx, s.Replica)
+	double, err := s.stepper.inside.Double(ctx, s.Replica)
 	if err == nil {
 		s.Replica = double.Name
-		s.w.listener.Place(double.Name, s.Service, double.Addresses)
+		s.stepper.listener.Place(double.Name, s.Service, double.Addresses)
 	}
 	return err
 }
@@ -105,6 +109,7 @@ func (s *secondCopy) remove(ctx context.Context) error {
 	return cmp.Or(err, s.replicas.Kill(uncancelled, s.Replica))
 }
 
+// startReplica starts the container, and waits until it has had the time to work.
 func (s *secondCopy) startReplica(ctx context.Context) error {
 	if err := s.replicas.Start(context.WithoutCancel(ctx), s.Replica); err != nil {
 		return err
@@ -125,7 +130,7 @@ func (s *secondCopy) race(ctx context.Context) error {
 			break
 		}
 
-		trial, err := s.w.tryNumbered(ctx, s.project, s.Number, strike, s.replicas)
+		trial, err := s.stepper.tryNumbered(ctx, s.project, s.Number, strike, s.replicas)
 		if err != nil {
 			return err
 		}
@@ -162,7 +167,7 @@ func races(catalog steps.Catalog, service string) (strikes []steps.Strike) {
 	return strikes[:min(len(strikes), racesMax)]
 }
 
-// lateMax stops may come too late for their requests, as on a busy machine. They do not count.
+// lateMax is the number of stops that are repeated because they came too late for their requests, as on a busy machine.
 const lateMax = 3
 
 // stop restarts the replica until a stop drops no request.

@@ -10,52 +10,43 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
+
+// This file has the phases of a run before its first fault, in their order. It sets the timeline's `ready`, `loadBegan` and `warm`, and
+// leaves all other changes to the parts that it calls.
 
 // StartWithin is the default time in which the services must work after their start.
 const StartWithin = 2 * time.Minute
 
-// patience returns how long the Watch waits for the start. An earlier run shows how long a start can take. It needs w.mu.
-func (w *Watch) patience() time.Duration {
-	patience := cmp.Or(w.system.StartWithin, StartWithin)
-	if w.baseline != nil {
-		return max(patience, w.baseline.Idle)
-	}
-	return patience
-}
-
-// patient reports whether the Watch still waits for what a container only declares, such as a port. It needs w.mu.
-func (w *Watch) patient() bool { return w.ready.IsZero() && time.Since(w.began) < w.patience() }
-
 // AwaitStart waits until all services work. If an earlier run has given the baseline, this must be back.
 func (w *Watch) AwaitStart(ctx context.Context) error {
-	w.mu.Lock()
-	patience := w.patience() + answerTimeout + 2*steady // a look that begins at the end of the patience must still count
-	w.mu.Unlock()
-
+	patience := w.timeline.startLimit + answerTimeout + 2*steady // a poll that begins at the end of the time limit must still count
 	if err := w.awaitWorking(ctx, patience); err != nil {
 		return err
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.running()) == 0 {
+	w.lock()
+	defer w.unlock()
+	if len(w.fleet.running()) == 0 {
 		return errAllEnded
 	}
-	w.ready = time.Now()
+	w.timeline.ready = time.Now()
 	return w.checkProbes()
 }
 
-// checkProbes refuses a probe that no port would get. It needs w.mu.
+// checkProbes refuses a probe that no port would get.
 func (w *Watch) checkProbes() error {
 	for _, probe := range w.system.Probes {
 		publishes := func(c *container) bool {
 			hasPort := slices.Contains(c.state.Ports, probe.Port) || (probe.Port == 0 && len(c.state.Ports) > 0)
-			return c.state.Service == probe.Service && hasPort
+			return c.service == probe.Service && hasPort
 		}
-		if !slices.ContainsFunc(w.containers, publishes) {
+		if !slices.ContainsFunc(w.fleet.containers, publishes) {
 			return fmt.Errorf("%w: the probe %s matches no published port of %s; use the container's port number",
 				control.ErrOption, probe.Path, probe.Service)
 		}
@@ -65,115 +56,130 @@ func (w *Watch) checkProbes() error {
 
 var errAllEnded = fmt.Errorf("%w: all of the project's containers have exited, so there is nothing to test", control.ErrOption)
 
-// baselineBounds limits the watch of a project that always shows something new, such as random words in its log.
-const baselineBounds = 4
+// baselineLimits is the number of time limits after which Learn ends, even if the project always shows something new, such as random words
+// in its log.
+const baselineLimits = 4
 
 // Learn watches the project without faults and without a load, until it has shown nothing new for as long as a recovery may take. Call
 // it only if the system has no baseline.
 func (w *Watch) Learn(ctx context.Context) error {
 	w.until(ctx, func() bool {
-		if slices.ContainsFunc(w.running(), (*container).isDown) {
+		if w.fleet.any((*container).isDown) {
 			return true
 		}
-		watched := time.Since(w.ready)
-		isDue := time.Now().After(w.baselineEnd()) || watched > max(baselineBounds*w.currentBound(), w.system.IdleMin)
-		return isDue && (!w.hasOpenQuestion() || watched > baselineBounds*max(w.currentBound(), w.system.IdleMin))
+		recoveryLimit := w.learner.currentTimeLimit()
+		watched := time.Since(w.timeline.ready)
+		isDue := time.Now().After(w.learner.baselineEnd()) || watched > max(baselineLimits*recoveryLimit, w.system.IdleMin)
+		return isDue && (!w.learner.hasOpenQuestion() || watched > baselineLimits*max(recoveryLimit, w.system.IdleMin))
 	})
 	if err := w.awaitWorking(ctx, StartWithin); err != nil {
 		return err
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.running()) == 0 {
+	w.lock()
+	defer w.unlock()
+	if len(w.fleet.running()) == 0 {
 		return errAllEnded
 	}
-	w.adopt(w.learnt(time.Now()))
+	w.learner.adopt(w.learner.learnt(time.Now()))
 	return nil
 }
 
-// baselineEnd returns when Learn ends, unless the project shows something new. It needs w.mu.
-func (w *Watch) baselineEnd() time.Time {
-	return later(w.novelty.Add(w.currentBound()), w.began.Add(w.system.IdleMin))
+// StartLoad runs the setup commands, starts the invariants, and prepares the load, which begins in WarmUp. The caller sets the rate, the seed
+// and the recorder.
+func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config loadgen.LoadConfig) (*loadgen.Load, error) {
+	w.lock()
+	w.timeline.single = true
+	w.workload.configure(config)
+	w.unlock()
+
+	if err := w.invariants.setUp(ctx); err != nil {
+		return nil, err
+	}
+	if err := w.invariants.start(ctx); err != nil {
+		return nil, err
+	}
+	return w.workload.start(ctx, c, config)
 }
 
-// hasOpenQuestion reports whether something may be on a timer: a line was logged twice, or a connection was used twice, or once after the
-// start. It needs w.mu.
-func (w *Watch) hasOpenQuestion() bool {
-	now := time.Now()
-	for _, c := range w.running() {
-		if c.log.mayHaveTimer(now) {
-			return true
+// warmUpMin is the time in which the lab learns what the services do under the load.
+const warmUpMin = 5 * time.Second
+
+// WarmUp waits until each load has succeeded. It fails if a load has not succeeded within `patience`.
+func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
+	w.stepper.listSteps(ctx, patience)
+
+	if len(w.system.Load) > 0 {
+		began := time.Now()
+		w.lock()
+		w.timeline.loadBegan = began
+		w.stepper.endSingle()
+		w.unlock()
+
+		if err := w.workload.awaitFirstSuccess(ctx, patience); err != nil {
+			return err
 		}
-		for _, l := range c.links {
-			once := l.uses.count == 1 && l.uses.first.After(w.ready) && now.Sub(l.uses.first) < w.system.IdleMin
-			if once || l.uses.undecided(now) || l.standing.undecided(now) {
-				return true
-			}
+		sleep.For(ctx, warmUpMin-time.Since(began))
+		w.workload.awaitSecondFailure(ctx)
+		if err := w.awaitWorking(ctx, patience); err != nil {
+			return err
 		}
 	}
-	return false
+
+	w.lock()
+	defer w.unlock()
+	w.stepper.endSingle()
+	w.timeline.warm = true
+	return nil
 }
 
 // awaitWorking waits until all containers have worked for a while.
 func (w *Watch) awaitWorking(ctx context.Context, patience time.Duration) error {
 	began := time.Now()
-	var lacks []string
+	var works bool
 	w.until(ctx, func() bool {
-		lacks = nil
-		for _, c := range w.running() {
-			if lack := w.lackAtStart(c); lack != "" {
-				lacks = append(lacks, c.name+" "+lack)
-			}
-		}
-		return len(lacks) == 0 || time.Since(began) > patience || slices.ContainsFunc(w.running(), (*container).isDown)
+		works = len(sets.Filter(w.fleet.running(), w.isNotReady)) == 0
+		return works || time.Since(began) > patience || w.fleet.any((*container).isDown)
 	})
-	if len(lacks) == 0 || ctx.Err() != nil {
+	if works || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return w.brokenAtStart(time.Since(began) > patience)
 }
 
-// lackAtStart says why no fault may hit a container yet. It needs w.mu.
-func (w *Watch) lackAtStart(c *container) string {
-	if c.symptom != "" {
-		return c.detail
-	}
-	if c.looked.IsZero() || c.looked.Sub(c.since) < steady {
-		return "has not worked for long enough"
-	}
-	if w.ready.IsZero() {
-		return w.awaitedAtStart(c)
-	}
-	return ""
+// isNotReady reports whether no fault may hit a container yet.
+func (w *Watch) isNotReady(c *container) bool {
+	hasWorked := c.symptom == "" && c.polled.Sub(c.since) >= steady
+	return !hasWorked || w.timeline.ready.IsZero() && w.awaitedAtStart(c) != ""
 }
 
-// awaitedAtStart names a connection or a request for work of the baseline that a container has not shown yet. In a new copy, another replica
-// may hold a lock or lead, so the wait ends in time, and fixBaseline then excuses it. It needs w.mu.
+// awaitedAtStart names a habit or an ask of the baseline that a container hasn't shown yet. In a new copy, another replica may hold a lock
+// or be the leader, so this wait is limited, and freezeBaseline then tolerates what is missing.
 func (w *Watch) awaitedAtStart(c *container) string {
-	age := time.Since(w.began)
+	age := time.Since(w.timeline.began)
 	for _, habit := range c.usual.Habits {
 		byItself := habit.Every > 0 && !habit.Loaded
-		used := c.link(habit.Server, habit.Port).usage(habit).count > 0
-		if byItself && !used && age < w.bound+silenceMax(habit.Every) {
+		used := c.linkOf(habit).usage(habit).count > 0
+		if byItself && !used && age < w.timeline.timeLimit+silenceMax(habit.Every) {
 			return "has not used " + habit.String() + " yet"
 		}
 	}
 
-	for _, ask := range c.asksForWork(w.tapped()) {
-		if c.request(ask).asked.count == 0 && age < w.bound+silenceMax(ask.Every) {
+	for _, ask := range w.fleet.asksForWork(c) {
+		if c.request(ask).asked.count == 0 && age < w.timeline.timeLimit+silenceMax(ask.Every) {
 			return "has not sent " + ask.Message + " yet"
 		}
 	}
 	return ""
 }
 
+// brokenAtStart returns the error for an application that doesn't work without faults. It acquires the lock.
 func (w *Watch) brokenAtStart(timedOut bool) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.lock()
+	defer w.unlock()
 
 	var symptoms []string
-	for _, c := range w.running() {
+	for _, c := range w.fleet.running() {
 		if c.symptom != "" {
 			symptoms = append(symptoms, c.name+" "+c.detail)
 		}
@@ -188,35 +194,4 @@ func (w *Watch) brokenAtStart(timedOut bool) error {
 	}
 	return fmt.Errorf("the application does not work without faults: %s; %s",
 		cmp.Or(strings.Join(symptoms, "; "), "its services fail intermittently"), advice)
-}
-
-// warmUpMin is the time in which the Watch learns what the services do under the load.
-const warmUpMin = 5 * time.Second
-
-// WarmUp waits until each load has succeeded. It fails if a load has not succeeded within `patience`.
-func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
-	w.listSteps(ctx, patience)
-
-	if len(w.system.Load) > 0 {
-		began := time.Now()
-		w.mu.Lock()
-		w.loadBegan = began
-		w.endSingle()
-		w.mu.Unlock()
-
-		if err := w.awaitLoad(ctx, patience); err != nil {
-			return err
-		}
-		sleep.For(ctx, warmUpMin-time.Since(began))
-		w.awaitSecondFailure(ctx)
-		if err := w.awaitWorking(ctx, patience); err != nil {
-			return err
-		}
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.endSingle()
-	w.warm = true
-	return nil
 }

@@ -2,57 +2,73 @@ package watch
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/steps"
 )
 
-// trialLog has the faults at steps that a run has tried. Watch.mu guards it.
+// This file keeps the trials of a run. It changes the trialLog, and suspectHung adds suspicions.
+
+// trialLog has the faults at steps that a run has tried, and its second copies.
 type trialLog struct {
 	all          []steps.Trial
-	unjudged     []time.Time // the ends of the latest trials, after which no recovery has come yet
+	unchecked    []time.Time // the ends of the latest trials, after which no recovery has come yet
 	repeated     repetitions
-	stepsChanged bool // see application.Record
+	stepsChanged bool // this version of the application has other steps than the replayed run
+	secondCopies []steps.SecondCopy
 }
 
 func (l *trialLog) add(trial steps.Trial, ended time.Time) {
 	l.all = append(l.all, trial)
-	l.unjudged = append(l.unjudged, ended)
+	l.unchecked = append(l.unchecked, ended)
 }
 
 // batch returns the trials since the last recovery.
-func (l *trialLog) batch() []steps.Trial { return l.all[len(l.all)-len(l.unjudged):] }
+func (l *trialLog) batch() []steps.Trial { return l.all[len(l.all)-len(l.unchecked):] }
 
 // lastBegan returns when the last trial of a batch began. It is zero unless the batch has several.
 func (l *trialLog) lastBegan() time.Time {
-	if len(l.unjudged) < 2 {
+	if len(l.unchecked) < 2 {
 		return time.Time{}
 	}
-	return l.unjudged[len(l.unjudged)-2]
+	return l.unchecked[len(l.unchecked)-2]
 }
 
 // endBatch follows a recovery. It marks the trials after which a later one has made a container restart.
 func (l *trialLog) endBatch(f fleet) {
 	batch := l.batch()
 	for i := range max(0, len(batch)-1) {
-		hasRestarted := func(c *container) bool { return len(c.restartsSince(l.unjudged[i])) > 0 }
-		batch[i].Overtaken = slices.ContainsFunc(f.running(), hasRestarted)
+		hasRestarted := func(c *container) bool { return len(c.restartsSince(l.unchecked[i])) > 0 }
+		batch[i].Overtaken = f.any(hasRestarted)
 	}
-	l.unjudged = nil
+	l.unchecked = nil
 }
 
-// numberOf returns the number of the trial that has made a request.
-func (l *trialLog) numberOf(id int64) (number int, found bool) {
-	for _, trial := range l.all {
-		if slices.ContainsFunc(trial.Requests, func(e steps.Execution) bool { return e.ID == id }) {
-			return trial.Number, true
+// suspectHung adds a suspicion for each client in the batch that hasn't given up its connection under the fault `mute`. The connection stays
+// silent during the recovery. If all works nevertheless, only one request or thread hangs.
+func (l *trialLog) suspectHung(f fleet, found *findings) {
+	for _, trial := range l.batch() {
+		if c := f.containerNamed(trial.Hung); c != nil {
+			found.suspect(trial.Number, c.service, "never gave up on a silent connection, which may block a request or thread forever; "+
+				"give it a timeout or a heartbeat, or with libpq a tcp_user_timeout")
 		}
 	}
-	return 0, false
 }
 
-// record adds the trials to a record that has all else.
+// listsOnlyHungWork reports whether each line of an output names a request that may hang on a muted connection. Its work must be done only
+// after the mute has ended.
+func (l *trialLog) listsOnlyHungWork(output string) bool {
+	for line := range strings.Lines(output) {
+		if !slices.ContainsFunc(l.all, func(t steps.Trial) bool { return t.Hung != "" && t.NamedIn(line) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// record adds the trials to a record that has all else. It drops the message diagrams that no failure or suspicion needs.
 func (l *trialLog) record(r *application.Record, broken bool) {
 	if len(l.all) == 0 {
 		return

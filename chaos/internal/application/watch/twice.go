@@ -11,11 +11,13 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file keeps the fault `twice` from blaming an application that has never promised to know a request again. Many loads use their id
-// only as a label, and two requests with one label rightly store two rows. So each request is first repeated after its end. An invariant
-// that this breaks gives a suspicion. One that survives it must also survive two such requests at once.
+// This file runs the fault `twice` without blaming an application that has never claimed to recognize a repeated request. Many loads use
+// their id only as a label, and two requests with one label rightly store two rows. So each request is first repeated after its end. An
+// invariant that this breaks gives a suspicion. One that survives it must also survive two such requests at once.
+//
+// The file changes the repetitions in the trialLog, and runs the invariants.
 
-// repetitions has the requests that were repeated after their end. Watch.mu guards it.
+// repetitions has the requests that were repeated after their end.
 type repetitions struct {
 	trials  []steps.Trial
 	checked int // how many of them the invariants have seen
@@ -38,23 +40,25 @@ func (r *repetitions) explain(output string) (steps.Trial, bool) {
 
 // twice is the fault in progress.
 type twice struct {
-	w         *Watch
+	*environment
+	invariants *invariantChecker
+	trials     *trialLog
+
 	project   *tap.Project
 	number    int
 	processes steps.Processes
 }
 
-// try is Project.Try for this fault.
+// try runs a strike, after a repetition of its request if there has been none yet.
 func (t twice) try(ctx context.Context, strike steps.Strike) (steps.Trial, error) {
-	w := t.w
 	if strike.RepeatsAfterwards() {
 		return t.repeatAfterwards(ctx, strike)
 	}
 
-	w.mu.Lock()
-	isTested := w.trials.repeated.has(strike.Request)
-	w.mu.Unlock()
-	if isTested || len(w.invariants) == 0 {
+	t.lock()
+	isTested := t.trials.repeated.has(strike.Request)
+	t.unlock()
+	if isTested || len(t.invariants.all) == 0 {
 		return t.project.Try(ctx, strike, t.processes)
 	}
 
@@ -71,13 +75,14 @@ func (t twice) try(ctx context.Context, strike steps.Strike) (steps.Trial, error
 	return t.project.Try(ctx, strike, t.processes)
 }
 
+// repeatAfterwards repeats a request after its end, and runs the invariants to see whether that has broken one.
 func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps.Trial, error) {
-	w := t.w
-	w.mu.Lock()
-	followsOthers := len(w.trials.unjudged) > 0
-	w.mu.Unlock()
-	if followsOthers { // the repetition must not excuse their damage
-		t.checkInvariants(ctx)
+	repeated := &t.trials.repeated
+	t.lock()
+	followsOthers := len(t.trials.unchecked) > 0
+	t.unlock()
+	if followsOthers { // the repetition must not be taken for the cause of their damage
+		t.invariants.checkAll(ctx)
 	}
 
 	trial, err := t.project.Try(ctx, strike, t.processes)
@@ -86,20 +91,20 @@ func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps
 	}
 	trial.Number = t.number
 
-	w.mu.Lock()
-	w.trials.repeated.trials = append(w.trials.repeated.trials, trial)
-	w.mu.Unlock()
+	t.lock()
+	repeated.trials = append(repeated.trials, trial)
+	t.unlock()
 
-	if len(w.invariants) > 0 {
+	if len(t.invariants.all) > 0 {
 		sleep.For(ctx, slowestTimer(t.project.Catalog))
 	}
 	asked := time.Now()
-	t.checkInvariants(ctx)
+	t.invariants.checkAll(ctx)
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !slices.ContainsFunc(w.invariants, func(i *invariant) bool { return i.held.Before(asked) }) {
-		w.trials.repeated.checked = len(w.trials.repeated.trials)
+	t.lock()
+	defer t.unlock()
+	if !slices.ContainsFunc(t.invariants.all, func(i *invariant) bool { return i.held.Before(asked) }) {
+		repeated.checked = len(repeated.trials)
 	}
 	return trial, nil
 }
@@ -110,11 +115,6 @@ func slowestTimer(catalog steps.Catalog) (longest time.Duration) {
 		longest = max(longest, step.Every)
 	}
 	return longest
-}
-
-func (t twice) checkInvariants(ctx context.Context) {
-	t.w.awaitEventually(ctx, false)
-	t.w.checkAlways(ctx)
 }
 
 // suspectRepetition returns the suspicion about a service whose repeated request has broken an invariant.

@@ -356,8 +356,8 @@ func TestALookFromBeforeTheHealDoesNotShowThatAServiceStaysDown(t *testing.T) {
 			return
 		}
 		s.Running = !duringFault(since)
-		if since > 0 && since < boundMin { // the engine is slow
-			time.Sleep(boundMin + 5*time.Second)
+		if since > 0 && since < timeLimitMin { // the engine is slow
+			time.Sleep(timeLimitMin + 5*time.Second)
 		}
 	}})
 	if len(r.Troubles()) > 0 {

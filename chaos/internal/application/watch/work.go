@@ -15,34 +15,50 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file judges lost and doubled work, which package tap finds in the writes of the requests. A sure difference is a weak sign: the
-// baseline has seen only a few requests, so the control must confirm that all have the same writes. Each other one is a suspicion, for which
-// no recovery waits.
+// This file checks for lost and doubled work, which package tap finds as differences between the writes of a request and those of the
+// baseline. It changes only the workChecker, and returns its troubles and suspicions to the caller.
+//
+// A sure difference is a weak sign: the baseline has seen only a few requests, so the control must confirm that all have the same writes.
+// Any other difference is a suspicion, for which no recovery waits.
 
-// differences leaves out the requests that a check has found wrong before. It needs w.mu.
-func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
+// workChecker compares the writes of the requests with the baseline.
+type workChecker struct {
+	*environment
+	timeline   *timeline
+	fleet      *fleet
+	findings   *findings
+	damages    *damages
+	trials     *trialLog
+	invariants *invariantChecker
+
+	pending string // what awaitWork waits for
+}
+
+// differences returns the requests whose writes differ from a catalog, without those that a check has found wrong before.
+func (wc *workChecker) differences(catalog steps.Catalog) []tap.Difference {
 	if !catalog.HasEffects() {
 		return nil
 	}
 
-	all := slices.DeleteFunc(w.listener.Differences(catalog), w.damages.explains)
+	all := slices.DeleteFunc(wc.listener.Differences(catalog), wc.damages.explains)
 	for i, d := range all {
 		// A store may confirm a write before it is durable. After its restart, the second write may be the only one.
-		mayHaveForgotten := func(c *container) bool { return c.state.Service == d.Write.Receiver && c.state.Started.After(d.Began) }
-		if d.Doubled && slices.ContainsFunc(w.containers, mayHaveForgotten) {
+		mayHaveForgotten := func(c *container) bool { return c.service == d.Write.Receiver && c.state.Started.After(d.Began) }
+		if d.Doubled && slices.ContainsFunc(wc.fleet.containers, mayHaveForgotten) {
 			all[i].Sure = false
 		}
 	}
 	return all
 }
 
-// sureDifferences leaves out the requests that were found before, and the work that may only wait for the end of a trouble.
-func (w *Watch) sureDifferences(troubles []trouble, found []tap.Difference) []tap.Difference {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// sureDifferences returns those that prove lost or doubled work. It leaves out the requests in `found`, and work that one of the troubles may
+// only hold up. It acquires the lock.
+func (wc *workChecker) sureDifferences(troubles []trouble, found []tap.Difference) []tap.Difference {
+	wc.lock()
+	defer wc.unlock()
 
-	links := slices.Concat(w.links(), w.baseline.LoadLinks())
-	return sets.Filter(w.differences(w.baseline.Steps), func(d tap.Difference) bool {
+	links := wc.fleet.allLinks()
+	return sets.Filter(wc.differences(wc.fleet.baseline.Steps), func(d tap.Difference) bool {
 		wasFound := slices.ContainsFunc(found, func(other tap.Difference) bool { return other.ID == d.ID })
 		mayWait := slices.ContainsFunc(troubles, func(t trouble) bool { return t.mayHoldUp(d.Write, links) })
 		return d.Sure && !wasFound && !mayWait
@@ -62,48 +78,74 @@ func (t trouble) mayHoldUp(write steps.Stored, links []application.Link) bool {
 	return takesPart || slices.Contains(application.Dependants(links, t.Service), write.Sender)
 }
 
-// awaitWork is the last part of a recovery, in which the load pauses. It gives up when no request has been put right for a long time.
-// It does not wait again for the requests that were found before. It also follows the failure of a service, which may be a known
+// awaitWork is the last part of a recovery, while the load is paused. It waits for the sure differences to be repaired, except those in
+// `found`, and adds troubles for them once none has been for a long time. It also runs after the failure of a service, which may be a known
 // finding, and must not hide that another service loses work.
-func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
-	w.mu.Lock()
-	hadFault := !w.firstFault.IsZero()
-	patience := w.now().workPatience()
-	w.mu.Unlock()
+func (wc *workChecker) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
+	wc.lock()
+	hadFault := wc.timeline.hadFault()
+	patience := wc.patienceForRepair()
+	wc.unlock()
 
-	open := w.sureDifferences(r.troubles, found)
-	if len(open) == 0 || !hadFault || w.listener.Mutes() { // a job that hangs on a silent connection is not lost yet
+	open := wc.sureDifferences(r.troubles, found)
+	if len(open) == 0 || !hadFault || wc.listener.Mutes() { // a job that hangs on a silent connection is not lost yet
 		return r, true
 	}
-	w.checkAlways(ctx) // an invariant says it better, and one bug should be one finding
-	defer w.setOpenWork("")
+	wc.invariants.checkAlways(ctx) // an invariant says it better, and one bug should be one finding
+	defer wc.setPending("")
 
 	for progressed := time.Now(); len(open) > 0 && time.Since(progressed) < patience; {
-		w.setOpenWork(open[0].Write.Sender + " " + describeWork(open[0]) + within(progressed.Add(patience)))
-		if w.Broken() || !sleep.For(ctx, eventuallyEvery) {
-			return r, w.Broken() || r.failed()
+		wc.setPending(open[0].Write.Sender + " " + describeWork(open[0]) + within(progressed.Add(patience)))
+		if wc.findings.isBroken() || !sleep.For(ctx, eventuallyEvery) {
+			return r, wc.findings.isBroken() || r.failed()
 		}
 
 		before := len(open)
-		open = w.sureDifferences(r.troubles, found)
+		open = wc.sureDifferences(r.troubles, found)
 		if len(open) < before {
 			progressed = time.Now()
 		}
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return judgeWork(r, open, &w.damages, w.now()), true
+	wc.lock()
+	defer wc.unlock()
+	return wc.addTroubles(r, open), true
 }
 
-// judgeWork adds a trouble to a recovery for each kind of the differences that have lasted.
-func judgeWork(r recovery, open []tap.Difference, known *damages, m moment) recovery {
+// setPending says what the lab waits for. It acquires the lock.
+func (wc *workChecker) setPending(text string) {
+	wc.lock()
+	defer wc.unlock()
+	wc.pending = text
+}
+
+// patienceForRepair outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper.
+func (wc *workChecker) patienceForRepair() time.Duration {
+	if wc.timeline.hasUserLimit {
+		return wc.timeline.timeLimit
+	}
+
+	patience := max(wc.timeline.timeLimit, steps.Long)
+	for _, c := range wc.fleet.running() {
+		for _, ask := range c.usual.Asks {
+			patience = max(patience, 2*ask.Every+steady)
+		}
+	}
+	return patience + wc.fleet.baseline.Steps.Work
+}
+
+// addTroubles adds one trouble to a recovery for the lost work among the differences, and one for the doubled work.
+func (wc *workChecker) addTroubles(r recovery, open []tap.Difference) recovery {
+	now := time.Now()
 	for _, d := range open {
-		t := m.workTrouble(d)
+		t := trouble{Service: d.Write.Sender, Container: d.Write.Sender, Symptom: workSymptom(d), Detail: describeWork(d)}
+		t.since = later(d.Latest, wc.timeline.firstFault)
+		t.Sign = wc.timeline.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message}, now)
+
 		if !slices.ContainsFunc(r.troubles, func(other trouble) bool { return other.Symptom == t.Symptom }) {
-			t.Scope = known.scopeOf(describeAll(open, t), m)
+			t.Scope = wc.damages.scopeOf(describeAll(open, t))
 			r.troubles = append(r.troubles, t)
-			r.took = m.now.Sub(r.since)
+			r.took = now.Sub(r.since)
 		}
 	}
 	r.work = open
@@ -119,33 +161,6 @@ func describeAll(work []tap.Difference, t trouble) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-func (w *Watch) setOpenWork(text string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.openWork = text
-}
-
-// workPatience outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper.
-func (m moment) workPatience() time.Duration {
-	if m.ownBound {
-		return m.bound
-	}
-
-	patience := max(m.bound, steps.Long)
-	for _, c := range m.running() {
-		for _, ask := range c.usual.Asks {
-			patience = max(patience, 2*ask.Every+steady)
-		}
-	}
-	return patience + m.baseline.Steps.Work
-}
-
-func (m moment) workTrouble(d tap.Difference) trouble {
-	t := application.Trouble{Service: d.Write.Sender, Container: d.Write.Sender, Symptom: workSymptom(d), Detail: describeWork(d)}
-	t.Sign = m.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message}, m.now)
-	return trouble{t, later(d.Latest, m.firstFault)}
 }
 
 func workSymptom(d tap.Difference) application.Symptom {
@@ -182,34 +197,34 @@ func workTime(catalog steps.Catalog) time.Duration {
 	return pause + steady
 }
 
-// reliableSteps returns the catalog without the writes that a request has lacked or repeated although no fault has begun. A job that is not
-// surely lost may still wait in a queue. It needs w.mu.
-func (w *Watch) reliableSteps(catalog steps.Catalog) steps.Catalog {
-	for _, d := range w.differences(catalog) {
+// reliableSteps returns the catalog without the writes that a request has lacked or repeated although no fault has begun. A job that isn't
+// surely lost may still wait in a queue.
+func (wc *workChecker) reliableSteps(catalog steps.Catalog) steps.Catalog {
+	for _, d := range wc.differences(catalog) {
 		silence := time.Since(d.Latest)
-		if d.Doubled || d.Sure && silence >= workTime(catalog) || silence > w.bound && !d.Queued {
+		if d.Doubled || d.Sure && silence >= workTime(catalog) || silence > wc.timeline.timeLimit && !d.Queued {
 			catalog = catalog.Without(d.Write.Kind)
 		}
 	}
 	return catalog
 }
 
-// suspectWork returns the first lost and the first doubled effect of a run that has passed. A project with an invariant of that kind has
-// said itself which writes matter.
-func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion) {
-	if !r.Finished() || w.Broken() || w.firstFault.IsZero() {
+// suspectWork returns suspicions about the first lost and the first doubled effect of a run that has passed. A project with an invariant of
+// that kind gets none, because it has said itself which writes matter.
+func (wc *workChecker) suspectWork(r *application.Record) (all []application.Suspicion) {
+	if !r.Finished() || wc.findings.isBroken() || !wc.timeline.hadFault() {
 		return nil
 	}
 
-	for _, d := range w.differences(w.baseline.Steps) {
-		s := application.Suspicion{Fault: w.faultAround(d), Container: d.Write.Sender, Check: workCheck(d)}
-		s.Text = describeWork(d) + "; " + doubtAbout(d)
+	for _, d := range wc.differences(wc.fleet.baseline.Steps) {
+		s := application.Suspicion{Fault: wc.faultAround(d), Container: d.Write.Sender, Check: workCheck(d)}
+		s.Text = describeWork(d) + "; " + adviceAbout(d)
 		if d.Repeated { // mostly harmless, so it must not be the one suspicion about its check; without the id, a hunt reports it once
 			s.Check = ""
-			s.Text = fmt.Sprintf("has completed %s at %s again; %s", d.Write.Message, d.Write.Receiver, doubtAbout(d))
+			s.Text = fmt.Sprintf("has completed %s at %s again; %s", d.Write.Message, d.Write.Receiver, adviceAbout(d))
 		}
 
-		isRecent := !d.Doubled && time.Since(d.Latest) < workTime(w.baseline.Steps)
+		isRecent := !d.Doubled && time.Since(d.Latest) < workTime(wc.fleet.baseline.Steps)
 		decides := func(i application.Invariant) bool { return i.Eventually != d.Doubled }
 		isAlike := func(other application.Suspicion) bool { return other.Check == s.Check }
 		if !isRecent && !d.Queued && !slices.ContainsFunc(r.Invariants, decides) && !slices.ContainsFunc(all, isAlike) {
@@ -219,7 +234,8 @@ func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion)
 	return all
 }
 
-func doubtAbout(d tap.Difference) string {
+// adviceAbout says why a difference may be harmless, and how to find out.
+func adviceAbout(d tap.Difference) string {
 	switch {
 	case d.Repeated:
 		return "the request was sent twice, and may be meant to count twice; add an `always` invariant to find out"
@@ -230,11 +246,13 @@ func doubtAbout(d tap.Difference) string {
 }
 
 // faultAround returns the number of the fault that has probably met a request, or 0.
-func (w *Watch) faultAround(d tap.Difference) int {
-	if number, found := w.trials.numberOf(d.ID); found {
-		return number
+func (wc *workChecker) faultAround(d tap.Difference) int {
+	for _, trial := range wc.trials.all {
+		if slices.ContainsFunc(trial.Requests, func(e steps.Execution) bool { return e.ID == d.ID }) {
+			return trial.Number
+		}
 	}
-	for _, r := range w.recoveries {
+	for _, r := range wc.findings.recoveries {
 		if later(r.since, r.quiet).After(d.Began) {
 			return r.fault
 		}

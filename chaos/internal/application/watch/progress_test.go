@@ -11,12 +11,11 @@ import (
 func TestTheProgressNamesALoadOrAnInvariantThatHasNeverWorked(t *testing.T) {
 	const refused = "Failed to connect to localhost"
 	const missing = "can't open file"
-	w := &Watch{
-		timeline:   timeline{ready: time.Now()},
-		baseline:   &application.Baseline{},
-		workload:   workload{loadPaused: true, loads: []*load{{Service: "api", commands: []application.Command{{}}, problem: refused}}},
-		invariants: []*invariant{{Invariant: application.Invariant{Problem: missing}}},
-	}
+	w := newWatch(nil, nil, nil, nil, 0, nil)
+	w.timeline.ready = time.Now()
+	w.workload.paused = true
+	w.workload.loads = []*load{{Service: "api", commands: []application.Command{{}}, problem: refused}}
+	w.invariants.all = []*invariant{{Problem: missing}}
 
 	waits := w.Waits()
 	if !strings.Contains(waits, refused) || !strings.Contains(waits, missing) {

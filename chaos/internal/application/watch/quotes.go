@@ -13,11 +13,11 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// This file finds the log lines that explain a failure.
+// This file finds the log lines that a report quotes for a failure. It changes no state.
 
-// errorBehind returns the last new error that the container of a trouble has logged during it. Otherwise it returns one with which a
-// service that it needs has gone on until the end of the wait. The last line of a traceback has the cause.
-func (f fleet) errorBehind(t trouble, r recovery, loadLinks []application.Link, zero time.Time) *application.LogLine {
+// errorBehind returns the log line that probably names the cause of a trouble: the last new error of its own container, or else one that a
+// service which it needs has logged until the end of the wait. It takes the last line, because a traceback ends with the cause.
+func (f fleet) errorBehind(t trouble, r recovery, zero time.Time) *application.LogLine {
 	if t.Symptom == application.Complains || t.OfWork() { // its detail has the line, or the cause
 		return nil
 	}
@@ -28,7 +28,7 @@ func (f fleet) errorBehind(t trouble, r recovery, loadLinks []application.Link, 
 		line, logged := c.ownError(t, r.since, end)
 		if c.name != t.Container {
 			line, logged = c.log.lastErrorBetween(r.since.Add(r.took/2), end, c.log.isFamiliar)
-			logged = logged && t.Symptom != application.Down && f.isBehind(c, t, loadLinks)
+			logged = logged && t.Symptom != application.Down && f.isBehind(c, t)
 		}
 		if !logged {
 			continue
@@ -62,15 +62,15 @@ func (c *container) ownError(t trouble, healed, end time.Time) (containers.Line,
 }
 
 // isBehind reports whether the service or the load of a trouble needs a container. Without its steps, a load may need any.
-func (f fleet) isBehind(c *container, t trouble, loadLinks []application.Link) bool {
-	if t.Symptom == application.LoadFails && len(loadLinks) == 0 {
+func (f fleet) isBehind(c *container, t trouble) bool {
+	if t.Symptom == application.LoadFails && len(f.baseline.LoadLinks()) == 0 {
 		return true
 	}
-	return slices.Contains(application.Dependants(slices.Concat(f.links(), loadLinks), c.state.Service), t.Sufferer())
+	return slices.Contains(application.Dependants(f.allLinks(), c.service), t.Sufferer())
 }
 
-// cluesOf returns a pattern for the log lines that concern the first lines of an output. It has these lines, and those of their fields that
-// look like ids. It is nil if the output has nothing that a search could use, such as a small number.
+// cluesOf returns a pattern for the log lines that concern an invariant's output. It matches the first lines of the output, and those of their
+// fields that look like ids. It is nil if the output has nothing that a search could use, such as only a small number.
 func cluesOf(output string) *regexp.Regexp {
 	const lines, shortest = 3, 4
 	var clues []string
@@ -91,15 +91,15 @@ func cluesOf(output string) *regexp.Regexp {
 	return pattern
 }
 
-// linesAbout returns the lines of all logs that concern an output, in the order of their times.
-func (w *Watch) linesAbout(ctx context.Context, output string, zero time.Time) (all []application.LogLine) {
+// linesAbout returns the lines of all logs that concern an invariant's output, in the order of their times.
+func (o *observer) linesAbout(ctx context.Context, output string, zero time.Time) (all []application.LogLine) {
 	const most = 60
 	clues := cluesOf(output)
 	if clues == nil {
 		return nil
 	}
-	for _, c := range w.containers {
-		_ = w.inside.Lines(ctx, c.name, time.Time{}, func(line containers.Line) { // the run reports a log that cannot be read
+	for _, c := range o.fleet.containers {
+		_ = o.inside.Lines(ctx, c.name, time.Time{}, func(line containers.Line) { // the run reports a log that cannot be read
 			if clues.MatchString(line.Text) {
 				all = append(all, application.LogLine{At: line.At.Sub(zero), Container: c.name, Text: application.Shorten(line.Text)})
 			}
