@@ -197,7 +197,7 @@ func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
 }
 
 func TestACommandOfASavedRunMayCallRaftdByItsAdapter(t *testing.T) {
-	if p := clitest.Plan(t, "default", "--system", "raftkv", "--backend", "process"); p.Subject() != "raftd" || strings.Contains(p.Command(), "raftkv") {
-		t.Errorf("got the system %s, and the command %s", p.Subject(), p.Command())
+	if p := clitest.Plan(t, "default", "--system", "raftkv", "--backend", "process"); p.Subject() != "raftd" || strings.Contains(p.Invocation().Command(), "raftkv") {
+		t.Errorf("got the system %s, and the command %s", p.Subject(), p.Invocation().Command())
 	}
 }

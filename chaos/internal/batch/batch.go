@@ -150,7 +150,7 @@ func (b Batch) perform(ctx context.Context, row *Row) {
 		row.Reason = humanize.OneLine(row.Err)
 	}
 	if row.CouldNotStart() && hasPlan {
-		row.Again = row.Plan.Command()
+		row.Again = row.Plan.Invocation().Command()
 	}
 	row.Seed = cmp.Or(row.Seed, seed)
 	row.Verdict = cmp.Or(row.Verdict, chaos.Unknown)

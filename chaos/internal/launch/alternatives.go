@@ -1,21 +1,93 @@
 package launch
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"raftlab/chaos/internal/generate/scope"
-	"raftlab/harness/cluster/compose"
-	"raftlab/internal/compose/composefile"
-	"raftlab/internal/compose/setting"
+	"raftlab/internal/text/mask"
 )
 
-// alternatives returns the groups of settings from which a hunt draws, or says why it cannot use those of x-raftlab.
-func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
+// alternatives are the groups of node settings in x-raftlab. A schedule stands in many files, so its lines `setting` have stars for a
+// secret, and the alternatives give it back.
+type alternatives struct {
+	groups   map[string][]string
+	unmasked map[string]string // by the lines of the schedule
+}
+
+// mask returns the settings of a schedule with stars, and remembers their secrets.
+func (a *alternatives) mask(settings []string) ([]string, error) {
+	plain, err := a.plain(settings)
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range plain {
+		mask.AddCommand(text)
+	}
+
+	settings = masked(settings)
+	a.unmasked = map[string]string{}
+	for i, text := range settings {
+		a.unmasked[text] = plain[i]
+	}
+	return settings, nil
+}
+
+// plain replaces each setting that has stars by its alternative.
+func (a alternatives) plain(settings []string) ([]string, error) {
+	all := slices.Concat(slices.Collect(maps.Values(a.groups))...)
+	slices.Sort(all)
+	all = slices.Compact(all)
+
+	plain := slices.Clone(settings)
+	for i, text := range settings {
+		if !mask.Applied(text) {
+			continue
+		}
+
+		fitting := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !standsFor(text, other) })
+		if len(fitting) != 1 {
+			return nil, fmt.Errorf("the lab never stores secrets, so the setting %q must match exactly one alternative in x-raftlab, but it matches %d; "+
+				"each star stands for one byte", text, len(fitting))
+		}
+		plain[i] = fitting[0]
+	}
+	return plain, nil
+}
+
+// masked returns the settings with stars for their secrets.
+func masked(settings []string) (texts []string) {
+	for _, text := range settings {
+		texts = append(texts, mask.Text(text))
+	}
+	return texts
+}
+
+// standsFor reports whether a text differs from another only in its stars.
+func standsFor(starred, plain string) bool {
+	if len(starred) != len(plain) {
+		return false
+	}
+	for i := range len(starred) {
+		if starred[i] != '*' && starred[i] != plain[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// nodeSettings returns the settings of the schedule with their secrets.
+func (p *Plan) nodeSettings() (plain []string) {
+	for _, text := range p.Schedule.Settings {
+		plain = append(plain, cmp.Or(p.alternatives.unmasked[text], text))
+	}
+	return plain
+}
+
+// drawnSettings returns the groups of settings from which a hunt draws, or says why it cannot use those of x-raftlab.
+func (p *Plan) drawnSettings() (groups [][]string, gaps []scope.Gap, err error) {
 	f := p.adapter.folder
 	if f == nil {
 		return nil, nil, nil
@@ -27,7 +99,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
 		}
 	}
 
-	plain, err := p.plainSettings(slices.Concat(groups...))
+	plain, err := p.alternatives.plain(slices.Concat(groups...))
 	if err != nil {
 		return nil, nil, usage("alternatives in x-raftlab: %w", err)
 	}
@@ -39,7 +111,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
 		return nil, []scope.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
 	}
 
-	_, _, err = p.overrideFor(plain)
+	_, _, err = p.project.overrideFor(plain)
 	if err != nil {
 		return nil, nil, usage("alternatives in x-raftlab: %w", err)
 	}
@@ -67,44 +139,4 @@ func (p *Plan) checkSettings() error {
 		return usage("%s has a `setting` line: %s", p.origin, why)
 	}
 	return nil
-}
-
-// overrideFor returns the source of the project, and the text of one more compose file, which gives the settings to the nodes.
-func (p *Plan) overrideFor(settings []string) (source composefile.Source, override []byte, err error) {
-	source, err = locateProject(p.composeOptions())
-	if err != nil {
-		return source, nil, err
-	}
-	project, err := source.LoadOr(context.Background(), func() (string, error) {
-		return compose.Config(context.Background(), p.composeOptions())
-	})
-	if err != nil {
-		return source, nil, err
-	}
-
-	nodes, err := selectNodes(project, p.Services)
-	if err != nil {
-		return source, nil, err
-	}
-
-	source.Env = project.Environment.Values() // with a list of files, compose would not read .env beside the variable COMPOSE_FILE
-	variables, arguments := setting.Split(settings...)
-	override, err = composefile.Override(source, project, nodes, variables, arguments)
-	return source, override, err
-}
-
-// addSettings lets the options name one more compose file in dir, with the settings of the schedule.
-func (p *Plan) addSettings(o *compose.Options, dir string) error {
-	if len(p.Schedule.Settings) == 0 {
-		return nil
-	}
-	source, override, err := p.overrideFor(p.nodeSettings())
-	if err != nil {
-		return usage("%s has a `setting` line: %w", p.origin, err)
-	}
-	path := filepath.Join(dir, "settings.yaml")
-	o.File = ""
-	o.Files = append(source.Files, path)
-	o.Env = source.Env
-	return os.WriteFile(path, override, 0o600) // the commands may contain values of .env
 }

@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -31,8 +30,8 @@ type backend interface {
 
 	// resolve checks the settings, and returns what says which faults are possible. It starts no node.
 	resolve(p *Plan) (control.Able, error)
-	// fits returns an error if the schedule or a setting names a node that will not exist.
-	fits(p *Plan) error
+	// fits returns an error if the schedule or a setting names a node that will not exist. It may drop events from the draft.
+	fits(p *Plan, d *draft) error
 	// describe names the nodes in the first line of a run.
 	describe(p *Plan) string
 	// build fills in the setup, and builds missing programs and images.
@@ -169,28 +168,9 @@ func (ownNodes) restoreFlags(f *Flags, _ map[string]string) { f.nodes = strconv.
 
 func (ownNodes) describe(p *Plan) string { return humanize.Count(p.Nodes, "node") }
 
-func (ownNodes) fits(p *Plan) error {
-	if p.Schedule.Upgrades() && p.oldBuild() == "" {
+func (ownNodes) fits(p *Plan, d *draft) error {
+	if d.Upgrades() && p.programs.oldBuild() == "" {
 		return usage("the upgrade fault needs an old build: pass --binary-old PATH for processes, or --image-old IMAGE for containers")
 	}
-	return p.fitsNodes(swarm.Names(p.Nodes))
-}
-
-func (p *Plan) fitsNodes(nodes []string, services ...string) error {
-	var cannot []string
-	p.Schedule, cannot = p.Schedule.FittedTo(nodes, services...)
-	p.Unsupported = append(p.Unsupported, cannot...)
-	if err := p.Schedule.Fits(nodes, services...); err != nil {
-		return usage("%s: %w", p.origin, WithoutPrefix(err))
-	}
-	return nil
-}
-
-// oldBuild returns the program or image that the nodes run before the fault `upgrade`, or an empty string. With --mutant, this is raftd
-// without the planted bug.
-func (p *Plan) oldBuild() string {
-	if old := cmp.Or(p.OldBinary, p.OldImage, p.OldGo); old != "" || p.planted == nil {
-		return old
-	}
-	return raftd.program
+	return d.fitNodes(swarm.Names(p.Nodes))
 }

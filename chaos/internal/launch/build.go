@@ -3,12 +3,10 @@ package launch
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"syscall"
 	"time"
 
@@ -16,14 +14,11 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/systems/program"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/host/usercache"
-	"raftlab/internal/host/version"
-	"raftlab/internal/text/mask"
 )
 
 // setup is what a backend builds for one run.
@@ -73,7 +68,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err := p.removeLeftovers(ctx, stdout); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
 	}
-	buildsImages := p.Compose != "" || len(p.imaged) > 0
+	buildsImages := p.Compose != "" || len(p.virtual.imaged) > 0
 	if buildsImages && !prepared() {
 		_, _ = docker.RemoveOldImages(ctx, projectcopy.Repository, usercache.UnusedMax) // what stays only takes space
 	}
@@ -101,21 +96,25 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err != nil {
 		return test, nil, err
 	}
-	if err := p.prepareApplication(s.system, dir); err != nil {
+	if err := p.application().prepare(s.system, p.Schedule, dir); err != nil {
 		return test, nil, err
 	}
-	system, disconnect, err := p.connect(s.system, dir, broken)
+	clients, err := p.clients()
+	if err != nil {
+		return test, nil, err
+	}
+	system, disconnect, err := clients.connect(s.system, dir, broken)
 	if err != nil {
 		return test, nil, err
 	}
 
 	test = chaos.Test{
-		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
-		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
+		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able.backend}, Nodes: p.Nodes,
+		StartTimeout: s.startTimeout, Dir: dir, About: p.Invocation().about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
 		OperationTimeout: p.OperationTimeout, Promised: []string{p.Promised}, KeepGoing: p.KeepGoing, Exits: p.Exits, Harmless: p.Harmless,
 		Autopilot: p.Autopilot,
 	}
-	test.About.Origin = p.testedSource(s.temp.Path())
+	test.About.Origin = p.sources().testedSource(s.temp.Path())
 	cleanup = func() {
 		disconnect()
 		s.close()
@@ -141,14 +140,14 @@ type probed struct {
 
 // prepareFolder executes the command `prepare` of the system's folder, and then the checks that had to wait for its files.
 func (p *Plan) prepareFolder() error {
-	if !p.unprepared {
+	if !p.project.unprepared {
 		return nil
 	}
-	if err := p.section.Build(); err != nil {
+	if err := p.project.section.Build(); err != nil {
 		return fmt.Errorf("--system %s: %w", p.System, err)
 	}
 
-	p.unprepared = false
+	p.project.unprepared = false
 	if p.folderClient {
 		p.Client = p.adapter.folder.Values()["client"] // only now it is known whether this is a file of the folder
 	}
@@ -156,50 +155,7 @@ func (p *Plan) prepareFolder() error {
 		return err
 	}
 	if !p.Virtual() { // the command may have changed the folders
-		p.copied = nil
+		p.project.copied = nil
 	}
-	return p.backend.fits(p)
-}
-
-// connect adds the client program in --client, if any, to the system. The program writes its standard error to client.log.
-func (p *Plan) connect(system harness.System, dir *harness.RunDir,
-	broken context.CancelCauseFunc) (_ harness.System, disconnect func(), err error) {
-	if p.Described() {
-		system, err = p.withDescription(system)
-		return system, func() { closeSystem(system) }, err
-	}
-	if p.Client == "" {
-		return system, func() {}, nil
-	}
-	log, err := os.Create(dir.Path("client.log"))
-	if err != nil {
-		return nil, nil, err
-	}
-	options := program.Options{Stderr: log, Broken: func(err error) { broken(brokenClient{err}) }}
-	if system, err = p.withClient(system, options); err != nil {
-		return nil, nil, errors.Join(err, log.Close())
-	}
-	return system, func() {
-		closeSystem(system)
-		log.Close()
-	}, nil
-}
-
-func (p *Plan) about(tested map[string]string) chaos.About {
-	about := chaos.About{
-		Again: p.Command(), Tested: tested,
-		Versions: map[string]string{"raftlab": version.Build(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
-	}
-	for _, word := range os.Args {
-		about.Argv = append(about.Argv, mask.Text(word))
-	}
-
-	text, err := json.Marshal(p.withoutSecrets())
-	if err == nil {
-		err = json.Unmarshal(text, &about.Options)
-	}
-	if err != nil {
-		panic(err) // impossible: all settings can be encoded as JSON
-	}
-	return about
+	return p.adopt(&draft{Schedule: p.Schedule, origin: p.origin, unsupported: p.Unsupported})
 }

@@ -3,10 +3,7 @@ package launch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,20 +12,20 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
-	"raftlab/internal/text/suggest"
 )
 
 // composeBackend tests the services of a compose project of the user.
 type composeBackend struct{}
 
-func (composeBackend) name() string  { return "compose" }
+func (composeBackend) name() string { return "compose" }
+
 func (composeBackend) title() string { return "Compose projects" }
+
 func (composeBackend) owner() string {
 	return "a compose project, because the compose file determines what the nodes run"
 }
@@ -99,18 +96,18 @@ func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 
 func (composeBackend) resolve(p *Plan) (control.Able, error) {
 	if p.Project != "" && p.adapter.name == raftd.name {
-		p.running, _ = runningRaftd(p.Project)
+		p.project.running, _ = runningRaftd(p.Project)
 	}
 
-	backend := compose.Backend{Options: p.composeOptions()}
-	backend.AgentImage = p.agentImage()
+	backend := compose.Backend{Options: p.project.options()}
+	backend.AgentImage = labImage()
 	backend.Disks = true
-	backend.Spares = p.spares().services
+	backend.Spares = p.project.spares().services
 	return backend, nil
 }
 
 func (composeBackend) describe(p *Plan) string {
-	if p.Services == "" && p.composeOptions().Raftd {
+	if p.Services == "" && p.project.options().Raftd {
 		return "all nodes"
 	}
 	if p.Services == "" {
@@ -132,7 +129,7 @@ const ReadyTimeout = 2 * time.Minute
 const diskRecovery = 20 * time.Second
 
 func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
-	agent, err := s.agentImage(ctx, p.agentImage())
+	agent, err := s.agentImage(ctx, labImage())
 	if err != nil {
 		return fmt.Errorf("raftlab needs its own image to inject faults: %w", err)
 	}
@@ -144,14 +141,14 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
 	var spare spares
 	if swarm.NewNodes(p.Schedule.Events...) > 0 { // each container costs time
-		spare = p.spares()
+		spare = p.project.spares()
 	}
-	whole := *p
-	whole.Settings = spare.asNodes(p.Settings)
+	whole := p.project
+	whole.ProjectSettings = spare.asNodes(p.ProjectSettings)
 
 	var images map[string]string
-	if len(p.running) > 0 {
-		s.build = "what the project runs: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(p.running))), ", ")
+	if len(p.project.running) > 0 {
+		s.build = "what the project runs: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(p.project.running))), ", ")
 	} else if p.Project == "" && p.adapter.name == raftd.name {
 		images, err = whole.useWorkingTree(ctx, s)
 		if err != nil {
@@ -159,35 +156,29 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 		}
 	}
 
-	backend := compose.Backend{Options: whole.composeOptions()}
+	backend := compose.Backend{Options: whole.options()}
 	backend.Images = images
 	backend.Spares = spare.services
 	backend.Build = backend.Build || len(spare.services) > 0 // the first run of a hunt has not built their images
 	backend.AgentImage = agent
 	backend.ReadyTimeout = ready
 	backend.Disks = p.Schedule.BreaksDisks()
-	if err := whole.addSettings(&backend.Options, s.temp.Path()); err != nil {
+
+	settings := p.nodeSettings()
+	if images != nil {
+		settings = slices.Insert(settings, 0, labSettings)
+	}
+	if err := whole.addSettings(&backend.Options, settings, p.origin, s.temp.Path()); err != nil {
 		return err
 	}
 
-	s.system = p.open("", "")
+	s.system = p.opener.open("", "")
 	s.backend = backend
 	if p.Application() && !p.adapter.folder.DeclaresApplication() {
 		s.backend = withoutRaftd{Backend: backend, files: p.Compose}
 	}
 	s.startTimeout = adoptTimeout + ready
 	return nil
-}
-
-// optionsWithFiles returns options with the files in a value of --compose.
-func optionsWithFiles(text string) (c compose.Options) {
-	_, err := os.Stat(text)
-	if err == nil { // the path may contain a comma
-		c.File = text
-	} else if text != "" {
-		c.Files = strings.Split(text, ",")
-	}
-	return c
 }
 
 // filesAreSystem reports whether the files in --compose stand for --system. They do unless the flags describe a cluster in containers.
@@ -210,96 +201,22 @@ func systemOfFiles(text string) (string, error) {
 	return AsPath(strings.Join(c.Files, "+")), nil
 }
 
-// composeOptions returns the options that select the compose project and its nodes.
-func (p *Plan) composeOptions() compose.Options {
-	c := optionsWithFiles(p.Compose)
-	c.Project, c.Port = p.Project, p.Port
-	c.Raftd = p.adapter.name == raftd.name && (p.Project == "" || len(p.running) > 0)
-	c.CopyMax = int64(p.CopyMax)
-	if p.Ports != "" {
-		c.Ports, _ = portsOf(p.Ports) // the flag has checked the text
-	}
-	if p.Profile != "" {
-		c.Profiles = composefile.Names(p.Profile)
-	}
-	if p.Services != "" {
-		c.Nodes = strings.Split(p.Services, ",")
-	}
-
-	if p.section != nil {
-		c.Env = p.section.Env()
-	}
-	if p.adapter.folder != nil {
-		c.Built = prepared()
-		c.Build = !c.Built
-	}
-	if p.Application() {
-		c.Application = true
-		c.Nodes = p.onDisks()
-	}
-	return c
-}
-
 // fits returns an error if the compose project is not valid, or if it lacks a node or service that a flag or the schedule names.
 // Without docker compose, or without Docker, it checks only the copy of an application, because the run reports this.
-func (composeBackend) fits(p *Plan) error {
-	project := p.composeOptions()
-	nodes := project.Nodes
-	project.Nodes = nil
-	var err error
-	if p.services == nil {
-		p.services, err = compose.Services(context.Background(), project)
-	}
-	noCompose := errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable)
-	if err != nil && !noCompose && !p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
-		return usage("%w", err)
-	}
-
-	listed := err == nil
-	if err := p.planContainers(context.Background()); err != nil {
+func (b composeBackend) fits(p *Plan, d *draft) error {
+	isListed, err := p.project.listServices(d)
+	if err != nil || !isListed {
 		return err
 	}
-	if err := p.checkOmitted(); err != nil || !listed {
+	if err := p.application().fits(d); err != nil {
 		return err
 	}
 
-	p.services = slices.DeleteFunc(p.services, p.isOmitted)
-	services := p.services
-	if err := p.fitsApplication(services); err != nil {
-		return err
+	if p.Application() && len(p.project.onDisks()) > 0 { // only now the probe knows which services need volumes
+		able, _ := b.resolve(p)
+		p.able.backend = control.Remember(able)
 	}
-	if disks := p.onDisks(); p.Application() && len(disks) > 0 { // only now the probe knows which services need volumes
-		able, _ := p.backend.resolve(p)
-		p.able = control.Remember(able)
-	}
-
-	for _, name := range nodes {
-		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, control.ErrOption) {
-			if files, err := readProject(project); err == nil && p.Project == "" { // they show whether the service needs a profile
-				return usage("%w", notInProject("--nodes", name, files))
-			}
-			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project),
-				suggest.Hint(name, services, ""))
-		} else if err != nil {
-			return usage("--nodes: %w", err)
-		}
-	}
-
-	for name := range project.Ports {
-		if !names(name, services) {
-			return usage("--port: service %q is not in the compose project; %s", name, suggest.Hint(name, services, ""))
-		}
-	}
-
-	for _, event := range p.Schedule.Events {
-		for _, name := range event.Fault.Target.Names() {
-			if !names(name, services) {
-				return usage("%s: %s: service %q is not in the compose project; %s",
-					p.origin, event, name, suggest.Hint(name, services, ""))
-			}
-		}
-	}
-	return nil
+	return p.project.checkNames(d)
 }
 
 // Exclusive says why two runs of the plan cannot run at the same time on this machine, or returns an empty string if they can. Call it
@@ -307,9 +224,9 @@ func (composeBackend) fits(p *Plan) error {
 func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 	switch _, composed := p.backend.(composeBackend); {
 	case composed:
-		whole := *p
-		whole.Settings = p.spares().asNodes(p.Settings)
-		return compose.Exclusive(ctx, whole.composeOptions())
+		whole := p.project
+		whole.ProjectSettings = whole.spares().asNodes(p.ProjectSettings)
+		return compose.Exclusive(ctx, whole.options())
 	case p.Adopted():
 		return "the nodes run already", nil
 	}
@@ -317,66 +234,16 @@ func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 }
 
 // OrdinaryCopy returns an error unless the ordinary builds of a run in virtual time can start.
-func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
-	ordinary := *p
-	if ordinary.Settings, err = p.Ordinary(); err != nil || ordinary.Compose == "" {
+func (p *Plan) OrdinaryCopy(ctx context.Context) error {
+	ordinary, err := p.Ordinary()
+	if err != nil || ordinary.Compose == "" {
 		return err
 	}
 
-	if err := ordinary.checkDockerfiles(); err != nil {
+	project := p.project
+	project.Compose = ordinary.Compose
+	if err := project.checkDockerfiles(); err != nil {
 		return err
 	}
-
 	return docker.Available(ctx)
-}
-
-// names reports whether a name or pattern selects a service, or one container of a service, such as db-2.
-func names(name string, services []string) bool {
-	return slices.ContainsFunc(services, func(service string) bool {
-		match, _ := path.Match(name, service)
-		number, ofService := strings.CutPrefix(name, service+"-")
-		_, err := strconv.Atoi(number)
-		return match || ofService && err == nil
-	})
-}
-
-// port is the flag --port: one port for all nodes, or a port for each name or pattern, such as db*=5432,etcd*=2379.
-type port struct{ s *Settings }
-
-func (p port) String() string {
-	if p.s == nil { // pflag calls String on a zero value
-		return "0"
-	}
-	return cmp.Or(p.s.Ports, strconv.Itoa(p.s.Port))
-}
-
-func (port) Type() string { return "port" }
-
-func (p port) Set(text string) error {
-	n, err := strconv.Atoi(text)
-	if err == nil {
-		text = ""
-	} else if _, err := portsOf(text); err != nil {
-		return err
-	}
-	p.s.Port, p.s.Ports = n, text
-	return nil
-}
-
-// portsOf parses the ports of some nodes, such as db*=5432,etcd*=2379.
-func portsOf(text string) (map[string]int, error) {
-	ports := map[string]int{}
-	for pair := range strings.SplitSeq(text, ",") {
-		pair = strings.TrimSpace(pair)
-		name, value, _ := strings.Cut(pair, "=")
-		n, err := strconv.ParseUint(value, 10, 16)
-		if _, invalid := path.Match(name, ""); err != nil || n == 0 || name == "" || invalid != nil {
-			return nil, fmt.Errorf("%q is neither a port nor a per-node port, such as db*=5432", pair)
-		}
-		if ports[name] != 0 {
-			return nil, fmt.Errorf("%s has two ports", name)
-		}
-		ports[name] = int(n)
-	}
-	return ports, nil
 }

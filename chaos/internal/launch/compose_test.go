@@ -175,9 +175,9 @@ func TestTheFieldsOfARaftdClusterTakeEffect(t *testing.T) {
 	dir := raftdProject(t, "known: known.yml, workload: queue, environment: {A: b}, prepare: make")
 
 	p := planned(t, "default --system "+dir)
-	hasEnvironment := slices.Contains(p.composeOptions().Env, "A=b")
-	if p.knownFile() != filepath.Join(dir, "known.yml") || p.Workload != "queue" || !hasEnvironment || !p.unprepared {
-		t.Errorf("the known file is %q, the variables are %q, and the plan is\n%s", p.knownFile(), p.composeOptions().Env, printed(p))
+	hasEnvironment := slices.Contains(p.project.options().Env, "A=b")
+	if p.project.knownFile() != filepath.Join(dir, "known.yml") || p.Workload != "queue" || !hasEnvironment || !p.project.unprepared {
+		t.Errorf("the known file is %q, the variables are %q, and the plan is\n%s", p.project.knownFile(), p.project.options().Env, printed(p))
 	}
 }
 

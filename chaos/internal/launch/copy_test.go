@@ -59,7 +59,7 @@ func TestThePlanNamesWhatTheCopyHasAndLacks(t *testing.T) {
 				t.Errorf("the plan lacks %q (error %v):\n%s", want, err, text)
 			}
 		}
-		if targets := p.shownBy(nil).Containers; len(targets) != 1 {
+		if targets := p.application().shownBy(nil, p.NodeNames()).Containers; len(targets) != 1 {
 			t.Errorf("a hunt plans faults at %v", targets)
 		}
 	})

@@ -112,20 +112,20 @@ func (s *Settings) inferOrigins(options map[string]any) {
 var situation = []string{"backend", "seed", "workload", "stop-at"}
 
 // ownFlags returns the flags that repeat a run, without the settings that are the business of x-raftlab.
-func (p *Plan) ownFlags() map[string]string {
-	flags := p.RunFlags()
-	if p.adapter.folder == nil {
+func (in Invocation) ownFlags() map[string]string {
+	flags := in.RunFlags()
+	if in.folder == nil {
 		return flags
 	}
 
-	fields := p.adapter.folder.Values()
+	fields := in.folder.Values()
 	maps.DeleteFunc(flags, func(name, _ string) bool {
 		_, hasField := fields[name]
-		followsField := p.isDeclared(name) || hasField && !p.isTyped(name)
+		followsField := in.isDeclared(name) || hasField && !in.isTyped(name)
 		return name == nodeEnv || followsField && !slices.Contains(situation, name)
 	})
 
-	typed := slices.DeleteFunc(strings.Fields(p.NodeEnv), func(variable string) bool { return p.isDeclared(originOf(variable)) })
+	typed := slices.DeleteFunc(strings.Fields(in.NodeEnv), func(variable string) bool { return in.isDeclared(originOf(variable)) })
 	if len(typed) > 0 {
 		flags[nodeEnv] = strings.Join(typed, " ")
 	}
@@ -133,11 +133,11 @@ func (p *Plan) ownFlags() map[string]string {
 }
 
 // Redeclared returns a sentence for each field of x-raftlab that gives the plan another setting than the original had.
-func (p *Plan) Redeclared(original *Plan) (sentences []string) {
+func (in Invocation) Redeclared(original Invocation) (sentences []string) {
 	before := original.flags(map[string]string{})
-	p.flags(map[string]string{}).Set.VisitAll(func(flag *pflag.Flag) {
+	in.flags(map[string]string{}).Set.VisitAll(func(flag *pflag.Flag) {
 		old := before.Set.Lookup(flag.Name).Value.String()
-		isField := p.isDeclared(flag.Name) || original.isDeclared(flag.Name) || flag.Name == nodeEnv
+		isField := in.isDeclared(flag.Name) || original.isDeclared(flag.Name) || flag.Name == nodeEnv
 		isPath := flag.Name == "compose" || flag.Name == "client" // they move with the folder
 		if !isField || isPath || flag.Value.String() == old {
 			return

@@ -16,7 +16,7 @@ func replayedAfter(t *testing.T, before, after, flags string, edit func(options 
 	if err := os.WriteFile(schedule, []byte("seed 1\nend 1s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	options := planned(t, "no-faults --backend virtual --system "+dir+flags).about(nil).Options
+	options := planned(t, "no-faults --backend virtual --system "+dir+flags).Invocation().about(nil).Options
 	edit(options)
 
 	files, _ := filepath.Glob(filepath.Join(dir, "*compose.y*ml"))
@@ -49,7 +49,7 @@ func TestTheTestOfAFixTakesTodaysFieldsAndSaysSo(t *testing.T) {
 		want          time.Duration
 	}{{"", ", election: 2s", 2 * time.Second}, {", election: 1s", ", election: 2s", 2 * time.Second}, {", election: 1s", "", 0}} {
 		original, changed := replayedAfter(t, c.before, c.after, "", asStored)
-		said := changed.Redeclared(original)
+		said := changed.Invocation().Redeclared(original.Invocation())
 		if changed.Pace.Election != c.want || len(said) != 1 || !strings.HasPrefix(said[0], "election") {
 			t.Errorf("from %q to %q: the election takes %v, and the lab says %q", c.before, c.after, changed.Pace.Election, said)
 		}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/program"
@@ -98,12 +97,7 @@ var neededWith = [][2]string{
 }
 
 // checkDescription returns the first mistake in the field http, with its line.
-func (p *Plan) checkDescription() error {
-	if !p.Described() {
-		return nil
-	}
-
-	f := p.adapter.folder
+func checkDescription(f *folder.Folder) error {
 	api := f.HTTP
 	status := strings.Fields(api.Text("status"))
 	isGet := len(status) == 2 && status[0] == "GET" && strings.HasPrefix(status[1], "/")
@@ -144,7 +138,7 @@ func (p *Plan) checkDescription() error {
 		}
 	}
 
-	if err := p.NewStore().Validate(); err != nil {
+	if err := storeOf(api).Validate(); err != nil {
 		return usage("%w", err)
 	}
 	return nil
@@ -176,29 +170,28 @@ func (c describedClient) DoAt(ctx context.Context, endpoint string, op lineariza
 	return c.store.DoAt(ctx, endpoint, op, timeout)
 }
 
-// withDescription is withClient for a system that has the field http.
-func (p *Plan) withDescription(system harness.System) (harness.System, error) {
+// withDescription is `around` for a system that has the field http.
+func (c clients) withDescription(system harness.System) (harness.System, error) {
 	store, _ := harness.Capability[*httpkv.System](system)
 	client := describedClient{System: system, store: store}
 	if store.StatusPath == "" {
-		return p.withInferredLeader(client)
+		return c.withInferredLeader(client)
 	}
-	return client, p.checkLeaderLog(true)
+	return client, c.checkLeaderLog(true)
 }
 
 // MemberChange returns a fault, with its target, that sends all requests of the field http that change the members. It returns an empty
 // string if that needs a spare node, and the project has none.
 func (p *Plan) MemberChange() string {
 	removes := p.adapter.folder.HTTP.Text("remove") != ""
-	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // Resolve has checked the text
-	hasSpare := len(p.spares().services) > 0
+	hasSpare := len(p.project.spares().services) > 0
 
 	switch {
 	case hasSpare && removes:
 		return "replace one"
 	case hasSpare:
 		return "add one"
-	case removes && !slices.Contains(notPromised, "leave"):
+	case removes && !slices.Contains(p.notPromised, "leave"):
 		return "leave one"
 	}
 	return ""

@@ -51,7 +51,7 @@ func TestAMistakeInTheFieldHTTPGetsOneErrorWithItsLine(t *testing.T) {
 func TestTheFieldHTTPGivesASystemItsFunctionsItsStatusAndItsTasks(t *testing.T) {
 	more := "    status: GET /status\n    role: role\n    term: term\n    member: GET /members/{name}\n  commands: {add: dbctl add}"
 	p := planned(t, "no-faults --system "+writeFolder(t, thinAPI+more))
-	system, err := p.withDescription(p.open("", ""))
+	system, err := p.openWithClients()
 
 	_, inspects := harness.Capability[harness.Inspector](system)
 	changesMembers := harness.Performs(system, harness.AddTask) && harness.Performs(system, harness.MemberTask)

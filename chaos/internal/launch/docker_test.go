@@ -110,7 +110,7 @@ func TestParallelRunsBuildAMissingImageOnce(t *testing.T) {
 	t.Setenv("DOCKER_HOST", "tcp://"+engine.Listener.Addr().String())
 	var runs errgroup.Group
 	for range 2 {
-		p := &Plan{adapter: adapter{name: "mine", image: "mine:1", program: "mine", module: "harness", pkg: "./testdata/kvd"}}
+		p := programs{adapter: adapter{name: "mine", image: "mine:1", program: "mine", module: "harness", pkg: "./testdata/kvd"}}
 		temp, err := scratch.Make()
 		if err != nil {
 			t.Fatal(err)

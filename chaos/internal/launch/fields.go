@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -84,63 +83,29 @@ func (f Flags) forCommand(values map[string]string) {
 	}
 }
 
-// ignoredFields returns a limit for each field that would change the nodes, but that containers do not get, and for a section that the
-// lab has not read.
-func (p *Plan) ignoredFields() (limits []string) {
-	for _, file := range p.unreadSections() {
-		limits = append(limits, "the section x-raftlab of "+file+" had no effect, because the command describes the system")
-	}
-	for _, field := range []string{"node-args", "node-env"} {
-		if f := p.section; f != nil && f.Flags[field] != "" && !p.Virtual() {
-			limits = append(limits, "the nodes did not get the field "+field+" of x-raftlab, which is only for --backend virtual")
-		}
-	}
-	return limits
-}
-
-// unreadSections returns the files in --compose that have a section x-raftlab, but are not files of --system.
-func (p *Plan) unreadSections() (files []string) {
-	f := p.adapter.folder
-	if f == nil || p.Project != "" || p.Compose == f.Values()["compose"] {
-		return nil
-	}
-	own, _ := locateProject(optionsWithFiles(f.Values()["compose"])) // the folder is open already
-	named, _ := locateProject(p.composeOptions())                    // `fits` reports the error
-	for _, file := range named.Files {
-		found, _ := composefile.Extension([]string{file}, "x-raftlab")
-		if found.Value != nil && !own.Contains(file) {
-			files = append(files, file)
-		}
-	}
-	return files
-}
-
 // SetHuntFields gives those flags of a hunt that the user has not set the values in x-raftlab.
-func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
-	if p.section == nil {
-		return nil
+func (p *Plan) SetHuntFields(flags *pflag.FlagSet) (HuntFields, error) {
+	if p.project.section == nil {
+		return HuntFields{}, nil
 	}
-	values := p.section.Values()
+	values := p.project.section.Values()
 	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
 	if values[knownField] != "" {
-		values[knownField] = p.knownFile()
+		values[knownField] = p.project.knownFile()
 	}
-	p.huntValues = values
-	return p.NameHuntField(setFields(flags, values, p.System))
+	set := HuntFields{p.adapter, values}
+	return set, set.Blame(setFields(flags, values, p.System))
 }
 
-// knownFile returns the path that the field `known` of the folder names, or an empty string.
-func (p *Plan) knownFile() string {
-	file := p.section.Values()[knownField]
-	if file == "" || filepath.IsAbs(file) {
-		return file
-	}
-	return filepath.Join(p.section.Dir, file)
+// HuntFields are the fields of x-raftlab that Plan.SetHuntFields has given to the flags of a hunt.
+type HuntFields struct {
+	adapter adapter
+	values  map[string]string
 }
 
-// NameHuntField adds the place of the field to an error about a flag that SetHuntFields has set.
-func (p *Plan) NameHuntField(err error) error {
-	return p.adapter.nameField(err, func(flag string) bool { return p.huntValues[flag] != "" })
+// Blame adds the place of the field to an error about one of these flags.
+func (h HuntFields) Blame(err error) error {
+	return h.adapter.nameField(err, func(flag string) bool { return h.values[flag] != "" })
 }
 
 // blamedFlag matches the flag with which an error, or its cause, begins.

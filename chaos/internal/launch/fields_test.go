@@ -95,7 +95,7 @@ func TestAScheduleOnTheCommandLineWinsOverTheFieldsThatDescribeOne(t *testing.T)
 			if got != want {
 				t.Errorf("%q runs %q, want %q", words, got, want)
 			}
-			words = p.words()[1:]
+			words = p.Invocation().words()[1:]
 		}
 	}
 }

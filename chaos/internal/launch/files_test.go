@@ -42,7 +42,7 @@ func TestEachNamedFileCanHaveInvariants(t *testing.T) {
 func TestContainersGetAllNamedFiles(t *testing.T) {
 	writeNamedFiles(t)
 	for _, flags := range namingFiles {
-		got := planned(t, "no-faults "+flags).composeOptions().Files
+		got := planned(t, "no-faults "+flags).project.options().Files
 		if !slices.Equal(got, []string{"deploy/basic.yml", "deploy/test.yml"}) {
 			t.Errorf("%s: compose gets the files %q", flags, got)
 		}
@@ -64,7 +64,7 @@ func TestVirtualTimeReadsAllNamedFiles(t *testing.T) {
 
 func TestTheCommandOfARunNamesItsFiles(t *testing.T) {
 	writeNamedFiles(t)
-	command := planned(t, "no-faults "+namingFiles[0]).Command()
+	command := planned(t, "no-faults "+namingFiles[0]).Invocation().Command()
 	if !strings.Contains(command, namingFiles[1]) || strings.Contains(command, "--compose") {
 		t.Errorf("got %s, want only %s", command, namingFiles[1])
 	}
@@ -82,7 +82,7 @@ func TestAMissingFileIsNamed(t *testing.T) {
 
 func TestASectionWithoutEffectIsNamed(t *testing.T) {
 	writeNamedFiles(t)
-	limits := planned(t, "no-faults --system . -f docker-compose.yml -f deploy/test.yml").ignoredFields()
+	limits := planned(t, "no-faults --system . -f docker-compose.yml -f deploy/test.yml").project.ignoredFields()
 	if len(limits) != 1 || !strings.Contains(limits[0], "deploy/test.yml had no effect") {
 		t.Errorf("got the limits %q", limits)
 	}

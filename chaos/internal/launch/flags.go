@@ -227,7 +227,7 @@ func (f Flags) Plan() (_ *Plan, err error) {
 
 	p, err := Resolve(f.Request)
 	if err == nil && isRaftd {
-		p.section = a.folder // with its variant
+		p.project.section = a.folder // with its variant
 	}
 	return p, err
 }

@@ -69,8 +69,8 @@ func TestARunUsesTheClientThatTheCommandOfAFolderHasBuilt(t *testing.T) {
 		t.Fatal(err)
 	}
 	client, err := p.ClientProgram()
-	if want := filepath.Join(dir, "client"); err != nil || !slices.Equal(client.Command, []string{want}) || strings.Contains(p.Command(), "--client") {
-		t.Errorf("the client is %q, want %s; error %v; the command %q must not name it", client.Command, want, err, p.Command())
+	if want := filepath.Join(dir, "client"); err != nil || !slices.Equal(client.Command, []string{want}) || strings.Contains(p.Invocation().Command(), "--client") {
+		t.Errorf("the client is %q, want %s; error %v; the command %q must not name it", client.Command, want, err, p.Invocation().Command())
 	}
 }
 
@@ -120,7 +120,7 @@ func TestAFolderNamesTheIsolationLevelThatItsSystemPromises(t *testing.T) {
 }
 
 func TestTheCommandThatRepeatsARunTurnsOffAFlagOfTheFolder(t *testing.T) {
-	got := planned(t, "partition-leader --no-failover=false --system "+writeFolder(t, described+"\n  no-failover: \"true\"")).Command()
+	got := planned(t, "partition-leader --no-failover=false --system "+writeFolder(t, described+"\n  no-failover: \"true\"")).Invocation().Command()
 	if !strings.Contains(got, "--no-failover=false") {
 		t.Errorf("the command does not turn the flag off: %s", got)
 	}

@@ -4,13 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"raftlab/chaos/internal/fault"
@@ -22,60 +17,12 @@ import (
 	"raftlab/chaos/internal/run/pace"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
-	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
-// BuiltVariable is the environment variable that names a directory in which the runs of one hunt share what the first of them has built.
-const BuiltVariable = "RAFTLAB_BUILT"
-
-// builds has a lock for each path of buildOnce, because the runs of a table share one process.
-var builds sync.Map
-
-// buildOnce returns the path of the file `name`, which `build` must write unless it exists. The file is in the
-// directory `own`, unless the run belongs to a hunt.
-func buildOnce(own, name string, build func(path string) error) (string, error) {
-	path := filepath.Join(cmp.Or(os.Getenv(BuiltVariable), own), name)
-	lock, _ := builds.LoadOrStore(path, new(sync.Mutex))
-	lock.(*sync.Mutex).Lock()
-	defer lock.(*sync.Mutex).Unlock()
-
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return path, err
-	}
-
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return "", err
-	}
-
-	dir, err := os.MkdirTemp(filepath.Dir(path), "building-") // another run of the hunt may build the same file now
-	if err != nil {
-		return "", err
-	}
-	fresh := filepath.Join(dir, filepath.Base(name))
-	if err := build(fresh); err != nil {
-		return "", err
-	}
-	return path, os.Rename(fresh, path)
-}
-
-// preparedMark is the file in BuiltVariable that says that a run has executed the command `prepare`, and has built the images of the
-// project.
-const preparedMark = "prepared"
-
-func prepared() bool {
-	dir := os.Getenv(BuiltVariable)
-	_, err := os.Stat(filepath.Join(dir, preparedMark))
-	return dir != "" && err == nil
-}
-
-// MarkPrepared lets the later runs of a hunt skip the command `prepare` and the build of images. These would replace programs that other
-// runs are using.
-func MarkPrepared(dir string) error {
-	return os.WriteFile(filepath.Join(dir, preparedMark), nil, 0o644)
-}
+// This file tells a hunt which runs it can draw from a plan.
 
 // containerRestart is a first guess of swarm.Space.Restart. A hunt then measures it.
 const containerRestart = 2 * time.Second
@@ -83,22 +30,20 @@ const containerRestart = 2 * time.Second
 // Space returns the runs that a hunt can draw. `calm` is the result of a run of this plan without faults, or nil if none was executed; the
 // space then assumes three nodes and a known leader if the plan does not say. `only` is the value of --faults.
 func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
-	if calm != nil && len(p.imaged) > 0 { // only the images show which services have volumes
+	if calm != nil && len(p.virtual.imaged) > 0 { // only the images show which services have volumes
 		if err := p.learnImages(); err != nil {
 			return nil, err
 		}
 	}
-	system, err := p.withClient(p.open("", ""), program.Options{})
+	system, err := p.openWithClients()
 	if err != nil {
 		return nil, err
 	}
 	defer closeSystem(system)
 
 	s := swarm.Subject{Virtual: p.Virtual(), Resizes: !p.Adopted() && p.adapter.folder == nil && !p.ExactNodes, Workloads: p.workloads(),
-		Possible: func(f fault.Fault) error { return f.PossibleOn(context.Background(), p.ableFor(f), system) }}
-	if s.NotPromised, err = swarm.ParseExceptions(p.notPromised()); err != nil {
-		return nil, usage("--not-promised: %w", err)
-	}
+		Possible: func(f fault.Fault) error { return f.PossibleOn(context.Background(), p.able.of(f), system) }}
+	s.NotPromised = p.notPromised
 	fixed := p.Asked
 	s.Load = schedule.Load{Clients: fixed.Clients, Keys: fixed.Keys, Rate: fixed.Rate, AtLeader: fixed.AtLeader, ValueSize: fixed.ValueSize}
 	s.ExactAtLeader = fixed.ExactAtLeader
@@ -107,9 +52,9 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Only = humanize.SplitList(only, fault.NodeName)
 	}
 
-	s.JournalsNames = p.backend.name() == "compose" || p.lab != nil && len(p.lab.Machines) > 0
+	s.JournalsNames = p.backend.name() == "compose" || p.virtual.lab != nil && len(p.virtual.lab.Machines) > 0
 	s.PromisesPosixDisks = slices.Contains(strings.Fields(strings.ReplaceAll(p.Promised, ",", " ")), promise.PosixDisks)
-	s.Spares = p.spares().nodes
+	s.Spares = p.project.spares().nodes
 	s.NoFailover = p.Pace.NoFailover
 	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)
@@ -121,7 +66,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	case calm != nil:
 		s.Clusters = [][]string{calm.Nodes}
 	case p.Virtual() && p.adapter.folder != nil:
-		s.Clusters = [][]string{p.machineNames()}
+		s.Clusters = [][]string{p.NodeNames()}
 	case p.Adopted() || p.adapter.folder != nil:
 		s.Clusters = [][]string{swarm.Names(cmp.Or(len(p.NodeNames()), 3))}
 		s.Nameless = true
@@ -137,14 +82,14 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Peeks = calm.Observed.Hashes == 0 && slices.ContainsFunc(calm.Checks, comparesCopies)
 	}
 	if p.Application() {
-		s.Application = p.shownBy(calm)
-		s.Scalings = p.scalings()
+		s.Application = p.application().shownBy(calm, p.NodeNames())
+		s.Scalings = p.project.scalings()
 		s.Workloads = nil
 		s.Unseen = calm == nil
 	}
 
 	var gaps []scope.Gap
-	s.Alternatives, gaps, err = p.alternatives()
+	s.Alternatives, gaps, err = p.drawnSettings()
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +104,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 
 	bounds := p.Bounds.Or(p.Nodes, p.Pace)
 	space.Bound = max(bounds.Leader, bounds.Client)
-	space.Brief = p.Virtual() && len(p.imaged) == 0 // the start of an image would outweigh a brief run
+	space.Brief = p.Virtual() && len(p.virtual.imaged) == 0 // the start of an image would outweigh a brief run
 	if !p.Virtual() {
 		space.Extension = pace.Extension(p.Pace.Election)
 	}
@@ -180,16 +125,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 
 // PromisesAvailability reports whether a long wait is a finding of a hunt.
 func (p *Plan) PromisesAvailability() bool {
-	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // checkRanges reports the error
-	return !slices.Contains(notPromised, swarm.Availability)
-}
-
-// notPromised returns the value of --not-promised, or else what the documentation of a built-in system says.
-func (p *Plan) notPromised() string {
-	if p.NotPromised != "" {
-		return p.NotPromised
-	}
-	return p.adapter.notPromised
+	return !slices.Contains(p.notPromised, swarm.Availability)
 }
 
 // workloads returns the workloads whose functions the clients have. The lab can also run other workloads on registers, but these would
@@ -203,10 +139,12 @@ func (p *Plan) workloads() []string {
 		other := *p
 		other.Workload = w.Name
 		other.ExactWorkload = true
-		if w.Name == p.Workload || other.findWorkload() != nil || other.checkClients() != nil {
+		var unfit error
+		other.workload, unfit = other.findWorkload(p.Schedule, p.Asked.Model)
+		if w.Name == p.Workload || unfit != nil || other.checkClients() != nil {
 			continue
 		}
-		system, err := other.withClient(other.open("", ""), program.Options{})
+		system, err := other.openWithClients()
 		if err != nil {
 			continue
 		}
@@ -217,51 +155,4 @@ func (p *Plan) workloads() []string {
 		closeSystem(system)
 	}
 	return fitting
-}
-
-// SameFolder reports whether both plans start the same variant of one folder, with the same programs.
-func (p *Plan) SameFolder(other *Plan) bool {
-	if p.adapter.folder == nil || other.adapter.folder == nil {
-		return false
-	}
-
-	samePrograms := p.Image == other.Image && p.Binary == other.Binary && p.Mutant == other.Mutant
-	return samePrograms && wholeName(p.System) == wholeName(other.System)
-}
-
-// wholeName returns the name of a system in a form that is equal for all spellings of its path.
-func wholeName(system string) string {
-	path, variant, _ := strings.Cut(system, ":")
-	if absolute, err := filepath.Abs(path); err == nil && IsPath(path) {
-		path = absolute
-	}
-	return path + ":" + variant
-}
-
-// With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
-// The fields of x-raftlab count as they are today.
-func (p *Plan) With(changes map[string]string) (*Plan, error) {
-	a, _ := findAdapter(typedSystem(changes["system"])) // the new plan reports an error
-	built := []string{"mutant", "binary", "image", "baseline"}
-	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
-		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "harmless",
-			"autopilot")
-	}
-	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
-	if becomesFolder || changes["binary"]+changes["image"] != "" {
-		built = append(built, "backend")
-	}
-
-	values := p.ownFlags()
-	maps.DeleteFunc(values, func(name, _ string) bool { return slices.Contains(built, name) })
-	values["schedule"] = p.ScheduleFile
-	values["out"] = p.Out
-	maps.Copy(values, changes)
-
-	f := NewFlags()
-	f.Reused = true
-	if err := setFields(f.Set, values, p.System); err != nil {
-		return nil, err
-	}
-	return f.Plan()
 }

@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -24,7 +23,7 @@ func (s *setup) raftdImage(ctx context.Context, dir string) (string, error) {
 	return image, err
 }
 
-// agentImage builds the image that Plan.agentImage stands for.
+// agentImage builds the image that programs.agentImage or labImage names.
 func (s *setup) agentImage(ctx context.Context, name string) (string, error) {
 	if name != NodeImage {
 		_, err := docker.FindImage(ctx, name)
@@ -62,13 +61,4 @@ func DescribeRaftd(ctx context.Context, dir string) string {
 		return "a prebuilt raftd"
 	}
 	return "raftd from " + from.String() // the build reports any other error
-}
-
-// agentImage returns an image that contains the agent, the program that injects faults into containers. This is the image of the
-// nodes if they run raftd, otherwise the default image of raftd.
-func (p *Plan) agentImage() string {
-	if p.adapter.name == raftd.name && !p.Adopted() {
-		return p.image()
-	}
-	return cmp.Or(os.Getenv("RAFTLAB_IMAGE"), NodeImage)
 }

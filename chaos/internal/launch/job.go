@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"os"
 	"strings"
 	"time"
 
@@ -19,33 +18,30 @@ const (
 	resultsAfter = time.Hour        // Kubernetes deletes the Job and its log after this time, if this process has not deleted them
 )
 
-// AsJob reports whether this process must create a Job that executes the run.
-func (p *Plan) AsJob() bool { return p.InCluster != "" && os.Getenv(AgainVariable) == "" }
-
 // JobSpec describes a Job that runs the test once.
-func (p *Plan) JobSpec() kubernetes.Object {
-	inPod := *p
-	if p.ScheduleFile != "" {
+func (in Invocation) JobSpec() kubernetes.Object {
+	inPod := in
+	if in.ScheduleFile != "" {
 		inPod.ScheduleFile = scheduleDir + "/schedule"
 	}
 
 	words := inPod.words()
-	pod, container := kubernetes.PodSpec(p.InCluster, words)
+	pod, container := kubernetes.PodSpec(in.InCluster, words)
 	pod["serviceAccountName"] = jobAccount
 	pod["automountServiceAccountToken"] = true
 	container["command"] = kubernetes.List{"raftlab"} // the entry point of the image may be another program
 	pod["terminationGracePeriodSeconds"] = int(healTimeout.Seconds())
 	container["env"] = kubernetes.List{
-		kubernetes.Object{"name": AgainVariable, "value": literal(p.Command())},
-		kubernetes.Object{"name": "RAFTLAB_IMAGE", "value": p.agentImage()},
+		kubernetes.Object{"name": AgainVariable, "value": literal(in.Command())},
+		kubernetes.Object{"name": "RAFTLAB_IMAGE", "value": labImage()},
 		kubernetes.Object{"name": "HOME", "value": "/tmp"}, // kubectl stores its cache there
 		kubernetes.Object{"name": "RAFTLAB_TOKEN", "valueFrom": kubernetes.Object{
 			"secretKeyRef": kubernetes.Object{"name": tokenSecret, "key": "token", "optional": true}}},
 	}
 
 	template := kubernetes.Object{"spec": pod}
-	if p.ScheduleFile != "" { // pass the schedule as an annotation, which the pod mounts as a file
-		template["metadata"] = kubernetes.Object{"annotations": kubernetes.Object{"raftlab/schedule": p.Schedule.String()}}
+	if in.ScheduleFile != "" { // pass the schedule as an annotation, which the pod mounts as a file
+		template["metadata"] = kubernetes.Object{"annotations": kubernetes.Object{"raftlab/schedule": in.schedule.String()}}
 		field := kubernetes.Object{"path": "schedule",
 			"fieldRef": kubernetes.Object{"fieldPath": "metadata.annotations['raftlab/schedule']"}}
 		pod["volumes"] = append(pod["volumes"].(kubernetes.List),

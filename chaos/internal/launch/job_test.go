@@ -13,7 +13,7 @@ import (
 
 func TestAnInterruptedRunInAPodHasTimeToHealEveryFault(t *testing.T) {
 	p := planned(t, "any-node --in-cluster raftlab/lab:dev")
-	pod := p.JobSpec()["template"].(kubernetes.Object)["spec"].(kubernetes.Object)
+	pod := p.Invocation().JobSpec()["template"].(kubernetes.Object)["spec"].(kubernetes.Object)
 	grace := time.Duration(pod["terminationGracePeriodSeconds"].(int)) * time.Second
 	for _, f := range fault.Types() {
 		if needs := 2*f.Timeout + 2*time.Minute; grace < needs { // injection and heal, and then the clean-up and the report
@@ -25,7 +25,7 @@ func TestAnInterruptedRunInAPodHasTimeToHealEveryFault(t *testing.T) {
 // The manifest of raftd reads its token from this Secret. The lab also tests clusters that have none.
 func TestARunInAPodReadsTheTokenOfRaftd(t *testing.T) {
 	p := planned(t, "any-node --in-cluster raftlab/lab:dev")
-	job, err := json.Marshal(p.JobSpec())
+	job, err := json.Marshal(p.Invocation().JobSpec())
 	manifest, unread := os.ReadFile("../../../node/deploy/kubernetes/raftd.yaml")
 	if err != nil || unread != nil {
 		t.Fatal(err, unread)

@@ -24,7 +24,8 @@ func KeepPrograms(built, dir string) error {
 	return err
 }
 
-// KeepPrograms keeps those of the last Build, before its cleanup. The test of an application's fix needs none.
+// KeepPrograms copies the programs of the last Build to a run directory. Call it before the cleanup. The test of an
+// application's fix needs none.
 func (p *Plan) KeepPrograms(dir string) error {
 	if p.Application() {
 		return nil

@@ -78,12 +78,12 @@ func (kubernetesBackend) restoreFlags(f *Flags, usual map[string]string) {
 
 func (kubernetesBackend) resolve(p *Plan) (control.Able, error) {
 	options := p.podOptions()
-	p.lacksLab = sync.OnceValue(func() bool { return !kubernetes.New(options).HasArgument("--lab") })
+	p.opener.lacksLab = sync.OnceValue(func() bool { return !kubernetes.New(options).HasArgument("--lab") })
 	return kubernetes.Backend{Options: options}, nil
 }
 
 // fits checks nothing, because the names of the pods are known only when the run starts.
-func (kubernetesBackend) fits(*Plan) error { return nil }
+func (kubernetesBackend) fits(*Plan, *draft) error { return nil }
 
 func (kubernetesBackend) describe(p *Plan) string { return "pods " + p.Selector }
 
@@ -96,15 +96,15 @@ func (kubernetesBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	}
 
 	s.tested = map[string]string{"pods": p.Selector}
-	s.system = p.open("", "")
+	s.system = p.opener.open("", "")
 	s.backend = kubernetes.Backend{Options: p.podOptions()}
 	s.startTimeout = adoptTimeout
 	return nil
 }
 
-func (p *Plan) podOptions() kubernetes.Options {
+func (s Settings) podOptions() kubernetes.Options {
 	return kubernetes.Options{
-		Selector: p.Selector, Namespace: p.Namespace, Port: p.Port, AgentImage: p.agentImage(),
-		PowerOff: p.PowerOff, PowerOn: p.PowerOn, DeleteVolumes: p.DeleteVolumes,
+		Selector: s.Selector, Namespace: s.Namespace, Port: s.Port, AgentImage: labImage(),
+		PowerOff: s.PowerOff, PowerOn: s.PowerOn, DeleteVolumes: s.DeleteVolumes,
 	}
 }

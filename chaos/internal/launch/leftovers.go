@@ -76,11 +76,11 @@ func removeScratch(stdout io.Writer) error {
 }
 
 // removeLeftovers comes before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
-func (p *Plan) removeLeftovers(ctx context.Context, stdout io.Writer) error {
-	if p.Virtual() && prepared() {
+func (r *Request) removeLeftovers(ctx context.Context, stdout io.Writer) error {
+	if r.Virtual() && prepared() {
 		return removeScratch(stdout)
 	}
-	_, _, err := RemoveLeftovers(ctx, stdout, p.Out)
+	_, _, err := RemoveLeftovers(ctx, stdout, r.Out)
 	return err
 }
 

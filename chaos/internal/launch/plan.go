@@ -1,12 +1,37 @@
-// Package launch prepares a run for the commands of raftlab. A command fills in a Request, directly or through Flags:
+// Package launch turns what a user asks for into a run. A command fills in a [Request], directly or through [Flags]:
 //
 //	plan, err := launch.Resolve(request)
 //	test, cleanup, err := plan.Build(ctx, stdout, cancel)
 //	defer cleanup()
 //	result, err := plan.Run(ctx, test)
 //
-// Resolve finds the mistakes of the user and makes the schedule, and Build has all effects. Errors that wrap control.ErrOption are
-// mistakes of the user. Each backend is one file: see the interface `backend`.
+// [Resolve] finds the mistakes of the user and makes the schedule. It writes nothing and starts nothing, so a dry run ends there.
+// [Plan.Build] has all effects. Errors that wrap control.ErrOption are mistakes of the user.
+//
+// A "folder" is a compose project that --system names, with its section x-raftlab. The fields of that section are the defaults of
+// the flags with the same names. A folder with a client is a cluster, and one without is an application.
+//
+// A [Plan] consists of parts. Each is a type with its own fields, in the files that begin with its name, and none knows the Plan:
+//
+//	Request       the settings, with the defaults of the scenario filled in (also settings.go, saved.go, workload.go)
+//	userProject   the compose project, and what compose has said about it (project*.go)
+//	virtualNodes  the machines of a run in virtual time (virtual_*.go)
+//	programs      finds or builds what the nodes run
+//	opener        makes the system's adapter
+//	clients       puts the client program around that adapter
+//	watched       the load, invariants and probes of an application
+//	composer      makes a draft of the schedule, which the project and the backend fit to the nodes
+//	abilities     says which faults are possible
+//	alternatives  the node settings of x-raftlab, with their secrets
+//	Invocation    the command that repeats the run
+//	sources       the files to send with a finding
+//
+// Only a Request, a userProject, virtualNodes, alternatives and a draft change after they are made, through methods with a pointer
+// receiver. What differs between the places where nodes run is a backend, one file each, which combines the parts for its place.
+//
+// Settings are written to files, so they have stars in place of secrets (secrets.go).
+//
+// Start with Resolve in plan.go, and then read build.go.
 package launch
 
 import (
@@ -16,28 +41,26 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/observe/panics"
-	"raftlab/chaos/internal/record/liveness"
-	"raftlab/chaos/internal/record/promise"
-	"raftlab/chaos/mutants"
+	"raftlab/chaos/internal/generate/scope"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/page/parcel"
 	"raftlab/chaos/schedule"
+	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/compose/folder"
-	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
-	"raftlab/internal/host/ownname"
-	"raftlab/internal/virtual/machine"
+	"raftlab/internal/text/mask"
+	"raftlab/internal/virtual/overlay"
 )
 
-// Plan is a checked request, with its defaults filled in, and its schedule.
+// Plan is a checked request, with its defaults filled in, and its schedule. It is not safe for concurrent use, but a copy that is made
+// before Build is independent.
 type Plan struct {
 	Request
 	Asked        Request // without the defaults
@@ -46,144 +69,67 @@ type Plan struct {
 	Listed       bool     // the run is one of several that `raftlab run` lists in a table
 	KeepsFailure bool     // a failed run keeps its programs, and gets a folder to send
 
-	origin   string // where the schedule comes from, for errors
-	built    string // the directory with the programs of the last Build
-	build    string // what the last Build has built, for the header
-	emulated bool   // the system lacks the operations of the workload, so the clients compose them from registers
-	backend  backend
-	noDocker error        // why the backend `auto` stands for local processes
-	able     control.Able // says which faults are possible, and remembers the answers
-	adapter  adapter
-	section  *folder.Folder // that of the adapter, or that of a project with raftd nodes; may be nil
-	workload workload.Workload
-	token    string // content of --token-file
-	planted  *mutants.Mutant
-	lab      *machine.Setup // nil unless the run is in virtual time
-	lacksLab func() bool    // reports whether raftd runs without --lab; nil if the lab starts raftd
-	running  []string       // the image of each node, if --project runs raftd
-	services []string       // of the compose project; nil until compose has listed them, which can take a second
-	leftOut  []string       // the services that virtual time does not run
-	imaged   []string       // the services whose images virtual time needs
-	start    time.Time      // of virtual time
-
-	fromContexts []string // see machines.Result
-
-	copied *projectcopy.Plan // nil unless the lab makes a private copy of a project, and could read it
-
-	unmaskedSettings map[string]string // by the lines of the schedule, which have stars for a secret
-
-	huntValues map[string]string // the fields that SetHuntFields has given to the flags of a hunt
-
+	// Resolve sets these.
+	origin       string // where the schedule comes from, for errors
+	adapter      adapter
+	backend      backend
+	noDocker     error // why the backend `auto` stands for local processes
+	workload     workload.Workload
+	emulated     bool // the system lacks the operations of the workload, so the clients compose them from registers
 	folderClient bool // the client is the one that the folder of the system names
-	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet
+	notPromised  scope.Exceptions
+	opener       opener
+	programs     programs
+	alternatives alternatives
+
+	// Build changes these too.
+	project userProject
+	virtual virtualNodes
+	able    abilities
+	built   string // the directory with the programs of the last Build
+	build   string // what the last Build has built, for the header
 }
 
 // Resolve checks a request, and makes its schedule. It builds nothing, writes nothing, and executes no command of the user. It may ask
 // Docker, docker compose or kubectl which nodes exist and which faults are possible; for disk faults, this mounts a simulated disk.
-func Resolve(r Request) (*Plan, error) {
+func Resolve(r Request) (_ *Plan, err error) {
 	p := &Plan{Request: r, Asked: r}
-	if err := p.readSchedule(); err != nil {
+	if p.Schedule, err = p.readSchedule(); err != nil {
 		return nil, err
 	}
-	p.completeLoad()
+	p.completeLoad(p.Schedule)
 
 	seed := rand.Uint64N(1_000_000)
 	if p.Seed != "" {
-		var err error
 		if seed, err = strconv.ParseUint(p.Seed, 10, 63); err != nil {
 			return nil, usage("--seed %q is not a whole number from 0 to 2^63-1", p.Seed)
 		}
 	}
-
-	steps := []func() error{
-		p.checkRanges, p.findWorkload, p.findSystem, p.checkDescription, p.checkPromises, p.checkApplication, p.readToken,
-		p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients,
+	if err := p.checkRanges(); err != nil {
+		return nil, err
 	}
-	for _, step := range steps {
+	if p.workload, err = p.findWorkload(p.Schedule, r.Model); err != nil {
+		return nil, err
+	}
+
+	for _, step := range []func() error{p.findSystem, p.findPrograms, p.resolveBackend, p.checkClients} {
 		if err := step(); err != nil {
 			return nil, err
 		}
 	}
-
 	if err := p.makeSchedule(seed); err != nil {
 		return nil, err
 	}
-	if err := p.maskSettings(); err != nil {
-		return nil, err
+
+	if p.Schedule.Settings, err = p.alternatives.mask(p.Schedule.Settings); err != nil {
+		return nil, usage("%s: %w", p.origin, err)
 	}
 	p.Asked.Settings = p.Asked.withoutSecrets()
 	p.Asked.Texts = p.texts()
 	return p, nil
 }
 
-// WithSeed resolves the plan again, with another value of Request.Seed. Call it before Build.
-func (p *Plan) WithSeed(seed string) (*Plan, error) {
-	r := p.Request
-	r.Seed = seed
-	again, err := Resolve(r)
-	if err != nil {
-		return nil, err
-	}
-
-	again.Scenario = p.Scenario // a file in a folder of schedules gives its name to the run
-	again.Listed = p.Listed
-	again.KeepsFailure = p.KeepsFailure
-	return again, nil
-}
-
-func (p *Plan) checkRanges() error {
-	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
-		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
-}
-
-// checkPromises needs the system, which may have a default for --not-promised.
-func (p *Plan) checkPromises() error {
-	notPromised, err := swarm.ParseExceptions(p.notPromised())
-	if err != nil {
-		return usage("--not-promised: %w", err)
-	}
-	if _, err := liveness.Parse(p.Promised); err != nil {
-		return usage("--promised: %w", err)
-	}
-	if _, err := exits.Compile(p.Exits); err != nil {
-		return usage("--exits: %w", err)
-	}
-	if _, err := panics.Harmless(p.Harmless); err != nil {
-		return usage("--harmless: %w", err)
-	}
-
-	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {
-		if word == "all" { // means all others
-			continue
-		}
-		kind, _ := fault.KindOf(word) // any other word stays
-		for _, name := range append(promise.ExtrasNamed(word), word, string(kind)) {
-			if slices.Contains(notPromised, name) {
-				return usage("%s is in both --promised and --not-promised; remove it from one list, or pass none", name)
-			}
-		}
-	}
-	return nil
-}
-
-func (p *Plan) findWorkload() (err error) {
-	if slices.Contains(WorkloadNames(), p.Workload+"s") { // Jepsen and --model say "register"
-		p.Workload += "s"
-	}
-	if p.workload, err = workload.Find(p.Workload); err != nil {
-		return usage("--workload: %w", err)
-	}
-	if err := p.findModel(); err != nil {
-		return err
-	}
-	if p.Level != "" {
-		if p.workload, err = p.workload.Promising(p.Level); err != nil {
-			return usage("--level %s: %w", p.Level, err)
-		}
-	}
-	return nil
-}
-
+// findSystem finds the adapter and the project of --system, and checks the settings that depend on them.
 func (p *Plan) findSystem() (err error) {
 	if p.System != "" {
 		if p.adapter, err = findAdapter(p.System); err != nil {
@@ -191,46 +137,54 @@ func (p *Plan) findSystem() (err error) {
 		}
 		p.System = p.adapter.name
 	}
-	if err := p.readSecrets(); err != nil {
+	f := p.adapter.folder
+	if err := p.readSecrets(f); err != nil {
 		return err
 	}
 
-	p.section = p.adapter.folder
-	if p.adapter.name == raftd.name && p.Compose != "" {
-		p.section = sectionOfRaftd(p.Compose)
+	section := f
+	if p.System == raftd.name && p.Compose != "" {
+		section = sectionOfRaftd(p.Compose)
 	}
-	p.unprepared = p.section != nil && p.section.Prepare != "" && !prepared()
+	p.project = userProject{
+		ProjectSettings: p.ProjectSettings, name: p.System, out: p.Out, folder: f, section: section, isVirtual: p.Virtual(),
+		unprepared: section != nil && section.Prepare != "" && !prepared(),
+	}
 
-	if f := p.adapter.folder; f != nil {
+	if f != nil {
 		if _, missing := program.Command(p.Client); missing != nil && p.Client != "" && p.Client == f.Flags["client"] {
 			p.Client = f.Values()["client"] // the request is from before `prepare` has built the file
 		}
 		p.folderClient = p.Client == f.Values()["client"]
+		p.alternatives.groups = f.Alternatives
 	}
-	return nil
+
+	if p.Described() {
+		if err := checkDescription(f); err != nil {
+			return err
+		}
+	}
+	p.notPromised, err = p.checkPromises(p.adapter.notPromised)
+	return cmp.Or(err, p.checkApplication(p.Application()))
 }
 
-func (p *Plan) findMutant() error {
-	if p.Mutant == "" {
-		return nil
-	}
-	if p.System != raftd.name {
-		return usage("--mutant %s changes raftd, but --system selects %s; omit --system", p.Mutant, p.System)
-	}
-	m, err := mutants.Find(p.Mutant)
+// findPrograms settles what the nodes run, and how the lab opens their system.
+func (p *Plan) findPrograms() error {
+	token, err := p.readToken()
 	if err != nil {
-		return usage("%w", err)
+		return err
 	}
-	if m.NeedsLab() {
-		return mutants.ClientBugError{Mutant: m}
+	p.opener = opener{
+		adapter: p.adapter, title: p.Subject(), isDescribed: p.Described(), clientCommands: p.ClientCommands,
+		nodeArgs: p.NodeArgs, token: token,
 	}
-	if !m.InProgram() {
-		return usage("--mutant %s doesn't change raftd's code, so no run can catch it; run %s bugs %[1]s", p.Mutant, ownname.Command())
-	}
-	p.planted = &m
-	return nil
+
+	planted, err := p.findMutant()
+	p.programs = programs{p.ProgramSettings, p.adapter, planted}
+	return err
 }
 
+// resolveBackend chooses the backend, and asks it which faults are possible.
 func (p *Plan) resolveBackend() (err error) {
 	p.Backend = cmp.Or(p.Backend, auto)
 	if p.backend, err = findBackend(p.Backend); err != nil {
@@ -249,8 +203,11 @@ func (p *Plan) resolveBackend() (err error) {
 		p.backend = processBackend{}
 	}
 	able, err := p.backend.resolve(p)
-	p.able = control.Remember(able)
-	return err
+	if err != nil {
+		return err
+	}
+	p.able = abilities{backend: control.Remember(able), keepsMembers: len(p.project.running) > 0}
+	return p.opener.checkCommands(p.Client != "")
 }
 
 // checkClients returns an error if the clients cannot execute the workload.
@@ -258,7 +215,7 @@ func (p *Plan) checkClients() error {
 	if p.Application() {
 		return nil
 	}
-	system, err := p.withClient(p.open("", ""), program.Options{})
+	system, err := p.openWithClients()
 	if err != nil {
 		return err
 	}
@@ -270,10 +227,124 @@ func (p *Plan) checkClients() error {
 	return nil
 }
 
+// WithSeed resolves the plan again, with another value of Request.Seed. Call it before Build.
+func (p *Plan) WithSeed(seed string) (*Plan, error) {
+	r := p.Request
+	r.Seed = seed
+	again, err := Resolve(r)
+	if err != nil {
+		return nil, err
+	}
+
+	again.Scenario = p.Scenario // a file in a folder of schedules gives its name to the run
+	again.Listed = p.Listed
+	again.KeepsFailure = p.KeepsFailure
+	return again, nil
+}
+
 // Adopted reports whether the nodes belong to the user, as in a compose project. Otherwise, the lab creates the nodes.
 func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
 
-// Subject returns the name of the system. If there is no --system, Subject returns the name of the project or of the pods.
-func (p *Plan) Subject() string {
-	return cmp.Or(p.System, p.Project, p.Compose, p.Selector)
+// Application reports whether the plan tests the services of a folder, and no cluster with a client.
+func (p *Plan) Application() bool { return p.adapter.isApplication() }
+
+// Folder returns the folder that --system names, or nil.
+func (p *Plan) Folder() *folder.Folder { return p.adapter.folder }
+
+// NodeNames returns the nodes of a compose project, or nil if its files do not show them. It starts nothing.
+func (p *Plan) NodeNames() []string {
+	if p.Virtual() {
+		return p.virtual.nodeNames()
+	}
+	return p.project.nodeNames()
+}
+
+// ImageServices returns the services whose images Docker builds or pulls for a run in virtual time.
+func (p *Plan) ImageServices() []string { return p.virtual.imaged }
+
+// KnownFindings returns the findings that the field `known` of x-raftlab accepts.
+func (p *Plan) KnownFindings() ([]known.Finding, error) { return p.project.knownFindings() }
+
+// clients returns the clients of the plan, or an error if their program does not exist.
+func (p *Plan) clients() (clients, error) {
+	program, err := p.ClientProgram()
+	program.KeepShared = p.Virtual()
+	return clients{p.ClientSettings, program, p.workload, p.Described(), p.Pace.NoFailover}, err
+}
+
+// openWithClients returns the system with its clients, for questions about it. Close it with closeSystem.
+func (p *Plan) openWithClients() (harness.System, error) {
+	c, err := p.clients()
+	if err != nil {
+		return nil, err
+	}
+	return c.around(p.opener.open("", ""))
+}
+
+// ClientProgram returns the command and the environment of --client, or an error if the program does not exist. It does not look for a
+// program that is in the image of --in-cluster, or that Build may still compile.
+func (p *Plan) ClientProgram() (client program.Options, err error) {
+	if p.adapter.folder != nil {
+		client.Env = p.adapter.folder.Env()
+	}
+	variables, _ := setting.Split(p.nodeSettings()...) // a client may create the table or the bucket that a setting concerns
+	client.Env = setting.Replace(client.Env, variables...)
+	if p.Virtual() {
+		client.Spawn = p.virtual.spawn
+	}
+	if p.Client == "" || p.AsJob() || p.project.unprepared || p.GoClient != "" {
+		client.Command = strings.Fields(p.Client)
+		return client, nil
+	}
+
+	client.Command, err = program.Command(p.Client)
+	switch {
+	case err == nil:
+		return client, nil
+	case p.folderClient:
+		return client, usage("--system %s: the client in %s: %w", p.System, p.Compose, err)
+	}
+	return client, usage("--client: %w", err)
+}
+
+func (p *Plan) application() watched { return watched{p.WatchSettings, p.project} }
+
+func (p *Plan) sources() sources { return sources{p.ProgramSettings, p.Client, p.project, p.virtual} }
+
+// Sources reads what another user needs of the folder, beside its commit. The runs are in `out`.
+func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error) {
+	return p.sources().collect(ctx, out, p.TokenFile)
+}
+
+// Invocation returns the command line that repeats the plan.
+func (p *Plan) Invocation() Invocation {
+	return Invocation{p.Request, p.Schedule, p.backend, p.adapter.folder}
+}
+
+// GoPackages returns the directory of each package of a node in virtual time, by its import path.
+func (p *Plan) GoPackages(ctx context.Context) (map[string]string, error) {
+	program, _, err := p.programs.located(ctx, overlay.Program{Package: p.Go})
+	if err != nil {
+		return nil, err
+	}
+	return overlay.Packages(ctx, program)
+}
+
+// CommandLines says with which arguments each Go program of a folder starts in virtual time. Without the image, they may be wrong.
+func (p *Plan) CommandLines() (lines []string) {
+	if p.virtual.lab == nil {
+		return nil
+	}
+	_, arguments := setting.Split(p.nodeSettings()...)
+	for _, m := range p.virtual.lab.Machines {
+		if m.Container != nil { // as in a container
+			continue
+		}
+		line := m.Name + " runs:"
+		for _, word := range slices.Concat(m.Args, arguments, strings.Fields(p.NodeArgs)) {
+			line += " " + humanize.Quoted(mask.Text(word))
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }

@@ -63,7 +63,7 @@ func TestTheCommandThatRepeatsARunHasTheSameSettings(t *testing.T) {
 		"--backend process --nodes 3 --at-leader 2 --leader-within 1m", "--image mine:1 --system etcd --keys 3",
 	} {
 		first := planned(t, "any-node --seed 1 "+flags)
-		if again := planned(t, strings.Join(first.words()[1:], " ")); again.Settings != first.Settings {
+		if again := planned(t, strings.Join(first.Invocation().words()[1:], " ")); again.Settings != first.Settings {
 			t.Errorf("%s: the command that repeats the run has the settings\n%+v, want\n%+v", flags, again.Settings, first.Settings)
 		}
 	}
@@ -72,7 +72,7 @@ func TestTheCommandThatRepeatsARunHasTheSameSettings(t *testing.T) {
 func TestTheSettingsInRunJSONGiveTheSamePlan(t *testing.T) {
 	first := planned(t, "pause-leader --seed 1 --backend process --leader-within 1m --at-leader 0")
 	r := Request{Scenario: first.Scenario, Seed: first.Seed, Out: first.Out, ExactAtLeader: true}
-	if err := r.Read(first.about(nil).Options); err != nil {
+	if err := r.Read(first.Invocation().about(nil).Options); err != nil {
 		t.Fatal(err)
 	}
 	again, err := Resolve(r)
@@ -153,9 +153,9 @@ func TestTheFunctionStatusAloneAddsToTheFunctionsOfTheWorkload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := Plan{workload: queue}
-	p.Client, p.Functions = "/usr/bin/true", "status"
-	system, err := p.withClient(program.Server{}, program.Options{})
+	c := clients{workload: queue, program: program.Options{Command: []string{"/usr/bin/true"}}}
+	c.Client, c.Functions = "/usr/bin/true", "status"
+	system, err := c.around(program.Server{})
 	if err != nil {
 		t.Fatal(err)
 	}

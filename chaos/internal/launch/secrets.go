@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/compose/folder"
 	"raftlab/internal/text/mask"
 )
 
@@ -25,9 +26,9 @@ func (s *Settings) freeTexts() map[string]*string {
 func FreeTextFlags() []string { return slices.Sorted(maps.Keys(new(Settings).freeTexts())) }
 
 // texts returns the value of Request.Texts with which a stored run of the plan gets its secrets back.
-func (p *Plan) texts() map[string]string {
+func (s *Settings) texts() map[string]string {
 	texts := map[string]string{}
-	for name, text := range p.freeTexts() {
+	for name, text := range s.freeTexts() {
 		if *text != "" {
 			texts[name] = *text
 		}
@@ -86,18 +87,18 @@ func (p *Plan) ReplayFlags() (text string) {
 	return text
 }
 
-// readSecrets replaces the stars in the settings, and tells package mask the secrets.
-func (p *Plan) readSecrets() error {
+// readSecrets replaces the stars in the settings, and tells package mask the secrets. The folder of the system may be nil.
+func (r *Request) readSecrets(f *folder.Folder) error {
 	var fields map[string]string
-	if p.adapter.folder != nil {
-		fields = p.adapter.folder.Values()
+	if f != nil {
+		fields = f.Values()
 	}
 
 	var missing []string
 	for _, flag := range FreeTextFlags() {
-		text := p.freeTexts()[flag]
+		text := r.freeTexts()[flag]
 		if mask.Applied(*text) {
-			plain, isWhole := p.unmasked(flag, *text, fields[flag])
+			plain, isWhole := r.unmasked(flag, *text, fields[flag])
 			if !isWhole || mask.Applied(plain) {
 				missing = append(missing, "--"+flag+" '"+*text+"'")
 			}
@@ -113,10 +114,10 @@ func (p *Plan) readSecrets() error {
 }
 
 // unmasked returns the text of a setting that has stars. `field` is today's value in x-raftlab.
-func (p *Plan) unmasked(flag, text, field string) (plain string, isWhole bool) {
-	given := p.Texts[flag]
+func (r *Request) unmasked(flag, text, field string) (plain string, isWhole bool) {
+	given := r.Texts[flag]
 	if flag != nodeEnv {
-		if given == "" && p.isDeclared(flag) {
+		if given == "" && r.isDeclared(flag) {
 			given = field
 		}
 		return given, given != ""
@@ -128,7 +129,7 @@ func (p *Plan) unmasked(flag, text, field string) (plain string, isWhole bool) {
 			continue
 		}
 		variables[i] = findVariable(given, variable)
-		if p.isDeclared(originOf(variable)) {
+		if r.isDeclared(originOf(variable)) {
 			variables[i] = cmp.Or(variables[i], findVariable(field, variable))
 		}
 	}

@@ -37,7 +37,7 @@ func TestAStoredRequestHasNoSecretOfAFieldAndGetsItBack(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	stored, _ := json.Marshal([]any{first.Asked, first.about(nil)})
+	stored, _ := json.Marshal([]any{first.Asked, first.Invocation().about(nil)})
 	if strings.Contains(string(stored), "in-a-field") {
 		t.Errorf("the password is in %s", stored)
 	}
@@ -57,22 +57,22 @@ func TestAStoredRunHasNoSecretOfAFlagAndAsksForIt(t *testing.T) {
 	for flag, text := range map[string]string{
 		"node-env": "LOG=1 DB_PASSWORD=" + secret, "node-args": "-db-pass " + secret, "client": "sh -s -- --token=" + secret,
 	} {
-		first := &Plan{}
+		var first Request
 		*first.freeTexts()[flag] = text
-		if err := first.readSecrets(); err != nil {
+		if err := first.readSecrets(nil); err != nil {
 			t.Fatal(err)
 		}
 
-		second := &Plan{Request: Request{Settings: first.withoutSecrets()}}
-		err := second.readSecrets()
+		second := Request{Settings: first.withoutSecrets()}
+		err := second.readSecrets(nil)
 		if err == nil || !strings.Contains(err.Error(), "--"+flag) || strings.Contains(err.Error(), secret) {
 			t.Errorf("without --%s, the error is %v", flag, err)
 		}
 
-		third := &Plan{Request: Request{Settings: first.withoutSecrets()}}
+		third := Request{Settings: first.withoutSecrets()}
 		given, rest := third.SplitSecret(flag, text)
 		third.Texts = map[string]string{flag: given}
-		err = third.readSecrets()
+		err = third.readSecrets(nil)
 		if got := *third.freeTexts()[flag]; err != nil || got != text || rest != "" {
 			t.Errorf("with --%s, the run gets %q, and also %q (%v)", flag, got, rest, err)
 		}
@@ -82,9 +82,9 @@ func TestAStoredRunHasNoSecretOfAFlagAndAsksForIt(t *testing.T) {
 func TestStarsDoNotGiveASecretBack(t *testing.T) {
 	t.Parallel()
 	for flag, text := range map[string]string{"node-env": "DB_PASSWORD=********", "node-args": "--password ********"} {
-		p := &Plan{Request: Request{Texts: map[string]string{flag: text}}}
+		p := Request{Texts: map[string]string{flag: text}}
 		*p.freeTexts()[flag] = text
-		if p.readSecrets() == nil {
+		if p.readSecrets(nil) == nil {
 			t.Errorf("the nodes get --%s %s", flag, text)
 		}
 	}
@@ -114,13 +114,12 @@ func TestAScheduleHasNoSecretOfAnAlternativeButTheNodesGetIt(t *testing.T) {
 
 	stored := []string{plain}
 	for range 2 { // the second plan reads the schedule of the first
-		p := &Plan{adapter: adapter}
-		p.Schedule.Settings = stored
-		if err := p.maskSettings(); err != nil {
+		p := Plan{alternatives: alternatives{groups: adapter.folder.Alternatives}}
+		stored, err = p.alternatives.mask(stored)
+		if err != nil {
 			t.Fatal(err)
 		}
-
-		stored = p.Schedule.Settings
+		p.Schedule.Settings = stored
 		if strings.Contains(p.Schedule.String(), "4711") || p.nodeSettings()[0] != plain {
 			t.Errorf("the schedule has %q, and the nodes get %q", stored, p.nodeSettings())
 		}
@@ -151,7 +150,7 @@ func TestACommandAtAnInactiveServiceNamesItsProfile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	err = (&Plan{adapter: adapter}).checkPlacedCommands(applicationOf("", adapter.folder), []string{"api"})
+	err = userProject{folder: adapter.folder}.checkPlacedCommands(applicationOf("", adapter.folder), []string{"api"})
 	if err == nil || !strings.Contains(err.Error(), "their profiles are tools") {
 		t.Errorf("the error is %v", err)
 	}

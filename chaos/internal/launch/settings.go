@@ -6,7 +6,6 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
-	"raftlab/harness/workload"
 )
 
 // Settings determine what a run tests. The lab stores the settings in run.json, from which `raftlab replay` reads them.
@@ -22,41 +21,27 @@ type Settings struct {
 	Rate      float64 `json:"rate"`
 	AtLeader  int     `json:"at_leader"`
 	ValueSize int     `json:"value_size,omitempty"`
-	Image     string  `json:"image,omitempty"`
-	Binary    string  `json:"binary,omitempty"`
-	OldImage  string  `json:"image-old,omitempty"`
-	OldBinary string  `json:"binary-old,omitempty"`
-	Mutant    string  `json:"mutant,omitempty"`
 
-	Go       string `json:"go,omitempty"`
-	OldGo    string `json:"go-old,omitempty"`
-	GoClient string `json:"go-client,omitempty"`
+	ProgramSettings
+	ClientSettings
+	ProjectSettings
+	WatchSettings
+
 	NodeArgs string `json:"node-args,omitempty"` // separated by spaces, like NodeEnv
 	NodeEnv  string `json:"node-env,omitempty"`
 	Date     string `json:"date,omitempty"`
-	Cover    bool   `json:"cover,omitempty"`
 
 	IgnoreFsync bool `json:"ignore-fsync,omitempty"`
 
-	Compose       string `json:"compose,omitempty"`
-	Project       string `json:"project,omitempty"`
 	Selector      string `json:"selector,omitempty"`
 	Namespace     string `json:"namespace,omitempty"`
 	PowerOff      string `json:"power-off,omitempty"`
 	PowerOn       string `json:"power-on,omitempty"`
 	InCluster     string `json:"in-cluster,omitempty"` // image of the pod that executes the run
 	DeleteVolumes bool   `json:"delete-volumes,omitempty"`
-	Services      string `json:"services,omitempty"` // separated by commas; empty: all services
-	Port          int    `json:"port,omitempty"`
-	Profile       string `json:"profile,omitempty"`  // separated by commas
-	CopyMax       int    `json:"copy-max,omitempty"` // in bytes
 	TokenFile     string `json:"token-file,omitempty"`
-	Client        string `json:"client,omitempty"`
-	Ports         string `json:"ports,omitempty"`     // ports of nodes with different ports, such as db*=5432,etcd*=2379
-	Functions     string `json:"functions,omitempty"` // separated by commas; empty: all functions of the workload
 
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
-	LeaderLog      string `json:"leader-log,omitempty"`      // see inferred.Compile
 
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see scope.Exceptions
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
@@ -67,19 +52,52 @@ type Settings struct {
 	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
-	// Only for an application: see application.System.
-	Probe       string        `json:"probe,omitempty"`
-	Outside     string        `json:"outside,omitempty"` // separated by commas
-	StartWithin time.Duration `json:"start_within_ns,omitempty"`
-	Baseline    string        `json:"baseline,omitempty"` // a file
-	IdleMin     time.Duration `json:"idle_min_ns,omitempty"`
-
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
 
 	// For a folder: the settings that came from x-raftlab and from the command line, separated by spaces. See declared.go.
 	Declared string `json:"declared"`
 	Typed    string `json:"typed,omitempty"`
+}
+
+// ProgramSettings say what the nodes run, and which Go package the client is.
+type ProgramSettings struct {
+	Image     string `json:"image,omitempty"`
+	Binary    string `json:"binary,omitempty"`
+	OldImage  string `json:"image-old,omitempty"`
+	OldBinary string `json:"binary-old,omitempty"`
+	Mutant    string `json:"mutant,omitempty"`
+	Go        string `json:"go,omitempty"`
+	OldGo     string `json:"go-old,omitempty"`
+	GoClient  string `json:"go-client,omitempty"`
+	Cover     bool   `json:"cover,omitempty"`
+}
+
+// ClientSettings say how the clients send their operations.
+type ClientSettings struct {
+	Client    string `json:"client,omitempty"`
+	Functions string `json:"functions,omitempty"`  // separated by commas; empty: all functions of the workload
+	LeaderLog string `json:"leader-log,omitempty"` // see inferred.Compile
+}
+
+// ProjectSettings select a compose project and its nodes.
+type ProjectSettings struct {
+	Compose  string `json:"compose,omitempty"`
+	Project  string `json:"project,omitempty"`
+	Services string `json:"services,omitempty"` // separated by commas; empty: all services
+	Port     int    `json:"port,omitempty"`
+	Ports    string `json:"ports,omitempty"`    // ports of nodes with different ports, such as db*=5432,etcd*=2379
+	Profile  string `json:"profile,omitempty"`  // separated by commas
+	CopyMax  int    `json:"copy-max,omitempty"` // in bytes
+}
+
+// WatchSettings say how the lab watches an application: see application.System.
+type WatchSettings struct {
+	Probe       string        `json:"probe,omitempty"`
+	Outside     string        `json:"outside,omitempty"` // separated by commas
+	StartWithin time.Duration `json:"start_within_ns,omitempty"`
+	Baseline    string        `json:"baseline,omitempty"` // a file
+	IdleMin     time.Duration `json:"idle_min_ns,omitempty"`
 }
 
 // Read sets the settings from the options in run.json.
@@ -128,15 +146,3 @@ const (
 	NodesMin, NodesMax = 1, 9
 	CountMax           = 10_000
 )
-
-// namedWorkloads run only if the user names them. The functions of counter have the names of those of a set, and trees is only for raftd.
-var namedWorkloads = []string{"counter", "trees"}
-
-// WorkloadNames returns the values of --workload.
-func WorkloadNames() []string {
-	var names []string
-	for _, w := range workload.All() {
-		names = append(names, w.Name)
-	}
-	return append(names, namedWorkloads...)
-}

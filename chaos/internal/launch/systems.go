@@ -1,14 +1,11 @@
 package launch
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -20,14 +17,10 @@ import (
 	"raftlab/harness/systems/etcd"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/pyraft"
-	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/host/carried"
-	"raftlab/internal/host/origin"
 	"raftlab/internal/host/ownname"
-	"raftlab/internal/text/mask"
-	"raftlab/internal/text/plaintext"
 	"raftlab/internal/text/suggest"
 )
 
@@ -42,7 +35,7 @@ type adapter struct {
 	folder      *folder.Folder // folder that describes the system; nil for the built-in adapters
 }
 
-// raftd is the default system. Plan.open opens it, because it takes more settings than the others.
+// raftd is the default system. opener.openAdapter opens it, because it takes more settings than the others.
 var raftd = adapter{
 	name: "raftd", about: "this project's Raft store",
 	image: NodeImage, program: carried.Node, module: ".", pkg: RaftdPackage,
@@ -140,9 +133,6 @@ func openFolder(name string) (*folder.Folder, error) {
 // OpenFolder reads the section x-raftlab of the project in dir.
 func OpenFolder(dir string) (*folder.Folder, error) { return openVariant(dir, "") }
 
-// Folder returns the folder that --system names, or nil.
-func (p *Plan) Folder() *folder.Folder { return p.adapter.folder }
-
 func openVariant(dir, variant string) (*folder.Folder, error) {
 	flags := []string{knownField}
 	NewFlags().Set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f.Name) })
@@ -215,93 +205,6 @@ func findAdapter(name string) (adapter, error) {
 	return adapter{name: name, folder: f, open: open}, nil
 }
 
-func (a adapter) compile(ctx context.Context, dir string) (string, error) {
-	if a.pkg == "" {
-		return "", usage("--system %s needs --image or --binary", a.name)
-	}
-	if a.pkg == RaftdPackage {
-		return buildOnce(dir, a.program, func(path string) error { return compileRaftd(ctx, path) })
-	}
-
-	root, err := mutants.ModuleRoot(".") // Go does not fetch the modules inside of ours
-	if err != nil {
-		return "", fmt.Errorf("cannot compile %s: %w, or pass --binary", a.program, err)
-	}
-	return buildOnce(dir, a.program, func(path string) error { return mutants.GoBuild(ctx, filepath.Join(root, a.module), path, a.pkg) })
-}
-
-func compileRaftd(ctx context.Context, path string) error {
-	defer sayIfSlow(ctx, "compiling raftd; later runs only recompile what changed").Stop()
-
-	from, err := origin.OfRaftd(ctx, ".")
-	if err != nil {
-		return fmt.Errorf("cannot compile raftd: %w", err)
-	}
-	binary, err := from.Binary(ctx, carried.Node, runtime.GOOS, runtime.GOARCH)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, binary, 0o755)
-}
-
-// RaftdPackage is the source of raftd, relative to the root of the module.
-const RaftdPackage = "./node/cmd/raftd"
-
-// openAdapter returns the adapter for --system. If there is no --system, the adapter has only a name, because the client
-// program of the user executes all operations.
-func (p *Plan) openAdapter(image, binary string) harness.System {
-	if p.System == "" {
-		return program.Server{Title: p.Subject()}
-	}
-	if p.adapter.name == raftd.name {
-		options := raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token}
-		if p.adapterAddsArgs() {
-			options.Args = strings.Fields(p.NodeArgs)
-		}
-		return raftkv.New(options)
-	}
-	system := p.adapter.open(image, binary)
-	if p.Described() {
-		return describedStore{Server: program.Server{Title: system.Name()}, store: p.NewStore()}
-	}
-	return system
-}
-
-// adapterAddsArgs reports whether --node-args reaches the nodes through the adapter. That of raftd must know them, because its guarantees
-// assume the default timeouts.
-func (p *Plan) adapterAddsArgs() bool { return p.adapter.name == raftd.name && p.adapter.folder == nil }
-
-// readToken reads the file that --token-file names, if any.
-func (p *Plan) readToken() error {
-	if p.TokenFile == "" {
-		return nil
-	}
-	if p.System != raftd.name {
-		return usage("--token-file is only for raftd; with --compose, --project or --selector, also pass --system raftd")
-	}
-	if p.AsJob() {
-		return usage("--token-file can't be used with --in-cluster, "+
-			"whose pod reads the token from the Secret %s, as raftd does", tokenSecret)
-	}
-	var err error
-	p.token, err = TokenIn(p.TokenFile)
-	mask.Add(p.token)
-	return err
-}
-
-// TokenIn returns the token in the file that --token-file names.
-func TokenIn(file string) (string, error) {
-	text, err := plaintext.ReadFile(file)
-	token := strings.TrimSpace(text)
-	if err == nil && token == "" {
-		err = fmt.Errorf("%s is empty", file)
-	}
-	if err != nil {
-		return "", usage("--token-file: %w", err)
-	}
-	return token, nil
-}
-
 // typedSystem returns what a user means by a value of --system: a project in the folder raftd wins over the store of the lab.
 func typedSystem(name string) string {
 	if name != raftd.name {
@@ -312,3 +215,5 @@ func typedSystem(name string) string {
 	}
 	return AsPath(name)
 }
+
+func (a adapter) isApplication() bool { return a.folder != nil && a.folder.Application() }

@@ -51,10 +51,10 @@ func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
 			Args: []string{"/bin/mydb", "-v"}, WorkDir: "/work", Files: map[string][]byte{}},
 	}
 	p := planned(t, "no-faults --backend virtual --system "+dir)
-	if diff := cmp.Diff(want, p.lab.Machines, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
+	if diff := cmp.Diff(want, p.virtual.lab.Machines, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Error(diff)
 	}
-	if again := p.Command(); !strings.HasSuffix(again, " --backend virtual") {
+	if again := p.Invocation().Command(); !strings.HasSuffix(again, " --backend virtual") {
 		t.Errorf("the command repeats what the folder says: %s", again)
 	}
 }
@@ -133,7 +133,7 @@ func TestGoSelectsTheServicesThatRunWithoutTheirImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := readMachines(f, Settings{Go: f.Flags["go"], Port: 80}, nil)
+	r, err := readMachines(f, ProjectSettings{Port: 80}, f.Flags["go"], nil)
 	if err != nil || len(r.Obstacles) > 0 || !slices.Equal(r.Imaged, []string{"cache"}) {
 		t.Fatalf("the images are %q, the obstacles %q, and the error is %v", r.Imaged, r.Obstacles, err)
 	}
@@ -178,18 +178,18 @@ func TestBothBackendsGetTheProjectThatComposeWouldRun(t *testing.T) {
 			}
 		}
 		want, inVirtual := map[string]string{"n1": "A=file B=override", "n2": "C=base", "n3": "", "n4": ""}, map[string]string{}
-		for _, m := range planned(t, "no-faults --backend virtual --system "+dir).lab.Machines {
+		for _, m := range planned(t, "no-faults --backend virtual --system "+dir).virtual.lab.Machines {
 			inVirtual[m.Name] = strings.Join(m.Env, " ")
 		}
 		p := planned(t, "no-faults --system "+dir)
-		config, err := compose.Config(t.Context(), p.composeOptions()) // the words of the installed compose
+		config, err := compose.Config(t.Context(), p.project.options()) // the words of the installed compose
 		if errors.Is(err, harness.ErrUnsupported) {
 			testenv.Require(t, err)
 		}
 		services, unread := composefile.AsWritten([]byte(config))
 		inContainers := map[string]string{}
 		for _, s := range services {
-			if slices.Contains(p.services, s.Name) { // docker-compose 1 prints the services of all profiles
+			if slices.Contains(p.project.services, s.Name) { // docker-compose 1 prints the services of all profiles
 				inContainers[s.Name] = strings.Join(s.Environment.ToMapping().Values(), " ")
 			}
 		}
@@ -202,7 +202,7 @@ func TestBothBackendsGetTheProjectThatComposeWouldRun(t *testing.T) {
 
 func TestARunWithoutFsyncIsNotRepeatedWithFsync(t *testing.T) {
 	p := planned(t, "no-faults --backend virtual --ignore-fsync")
-	if again := p.Command(); !strings.Contains(again, " --ignore-fsync") {
+	if again := p.Invocation().Command(); !strings.Contains(again, " --ignore-fsync") {
 		t.Errorf("the command is %s", again)
 	}
 	if _, err := p.Ordinary(); err == nil {
@@ -239,8 +239,8 @@ func TestAHuntInVirtualTimeSaysThatOrdinaryBuildsLackAnEngine(t *testing.T) {
 func TestVirtualTimeTakesTheFilesOfTheOptionF(t *testing.T) {
 	writeNamedFiles(t)
 	p := planned(t, "no-faults --backend virtual "+namingFiles[0])
-	if !slices.Equal(p.services, []string{"db1", "db2"}) {
-		t.Errorf("got the services %q", p.services)
+	if !slices.Equal(p.project.services, []string{"db1", "db2"}) {
+		t.Errorf("got the services %q", p.project.services)
 	}
 }
 

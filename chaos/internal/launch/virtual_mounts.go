@@ -19,17 +19,17 @@ import (
 )
 
 // openMounts replaces each mounted path that the user cannot read, such as the data of a database, by a copy that the engine makes.
-func (p *Plan) openMounts(ctx context.Context, temp string, all map[string]images.Image) error {
-	if len(p.imaged) == 0 {
+func (v *virtualNodes) openMounts(ctx context.Context, pr userProject, temp string, all map[string]images.Image) error {
+	if len(v.imaged) == 0 {
 		return nil
 	}
 
-	for _, m := range slices.AppendSeq(slices.Clone(p.lab.Machines), maps.Values(p.lab.Twins)) {
+	for _, m := range slices.AppendSeq(slices.Clone(v.lab.Machines), maps.Values(v.lab.Twins)) {
 		if m.Container == nil {
 			continue
 		}
 		for i := range m.Container.Mounts {
-			if err := p.openMount(ctx, temp, all[p.imaged[0]], &m.Container.Mounts[i]); err != nil {
+			if err := v.openMount(ctx, pr, temp, all[v.imaged[0]], &m.Container.Mounts[i]); err != nil {
 				return err
 			}
 		}
@@ -37,21 +37,22 @@ func (p *Plan) openMounts(ctx context.Context, temp string, all map[string]image
 	return nil
 }
 
-func (p *Plan) openMount(ctx context.Context, temp string, image images.Image, mount *machine.Mount) error {
+// openMount points one mount to a readable copy of its source, if it needs one. Docker makes the copy with the image.
+func (v *virtualNodes) openMount(ctx context.Context, pr userProject, temp string, image images.Image, mount *machine.Mount) error {
 	folder := projectcopy.Folder{Path: mount.Source, Without: mount.Without}
 	if mount.Kind == machine.Bound {
-		run, _ := filepath.Abs(filepath.Join(p.Out, "run")) // without it, the copy is only larger
+		run, _ := filepath.Abs(filepath.Join(pr.out, "run")) // without it, the copy is only larger
 		folder = projectcopy.NewFolder(mount.Source, nil, run)
 	} else if !copiesUserFiles(*mount) {
 		return nil
 	}
 
-	sizeMax := cmp.Or(int64(p.CopyMax), projectcopy.UsualSizeMax)
+	sizeMax := cmp.Or(int64(pr.CopyMax), projectcopy.UsualSizeMax)
 	name := fmt.Sprintf("mount-%.8x", sha256.Sum256(fmt.Append(nil, mount.Kind, folder.Path)))
 	dir, err := buildOnce(temp, name, func(to string) error { return copyUnreadable(ctx, image, folder, to, sizeMax) })
 	switch tooLarge := errors.Is(err, images.ErrTooLarge); {
 	case tooLarge && mount.Kind == machine.Bound: // the service may need none of the closed files
-		p.lab.Limits = append(p.lab.Limits, "files of other users in "+folder.Path+" were unreadable, because it is larger than copy-max")
+		v.lab.Limits = append(v.lab.Limits, "files of other users in "+folder.Path+" were unreadable, because it is larger than copy-max")
 		return nil
 	case tooLarge:
 		return usage("%w", projectcopy.TooLarge(projectcopy.Folder{Path: folder.Path, Size: sizeMax}, sizeMax))

@@ -22,10 +22,10 @@ func TestTheEngineCopiesOnlyAMountThatTheUserCannotRead(t *testing.T) {
 	if err := errors.Join(os.Mkdir(closed, 0o700), os.WriteFile(closed+"/VERSION", []byte("16"), 0)); err != nil {
 		t.Fatal(err)
 	}
-	p := &Plan{}
+	var project userProject
 	opened := func(kind machine.MountKind, source string) (string, error) {
 		mount := machine.Mount{Kind: kind, Source: source, Name: source}
-		err := p.openMount(t.Context(), t.TempDir(), images.Image{ID: image.ID}, &mount)
+		err := new(virtualNodes).openMount(t.Context(), project, t.TempDir(), images.Image{ID: image.ID}, &mount)
 		return mount.Source, err
 	}
 
@@ -39,7 +39,7 @@ func TestTheEngineCopiesOnlyAMountThatTheUserCannotRead(t *testing.T) {
 		}
 	}
 
-	p.CopyMax = 600
+	project.CopyMax = 600
 	if _, err := opened(machine.Volume, closed); err == nil || !strings.Contains(err.Error(), "copy-max") {
 		t.Errorf("above the limit, the error is %v, want one that names the setting", err)
 	}

@@ -25,24 +25,24 @@ import (
 // Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
 func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	if !p.Virtual() {
-		test.Limits = p.ignoredFields()
+		test.Limits = p.project.ignoredFields()
 		return test.Run(ctx)
 	}
 
-	recorded, err := p.record(ctx, test)
+	recorded, err := p.virtual.record(ctx, test)
 	if recorded == nil {
 		result := chaos.Result{Summary: record.Summary{Verdict: chaos.Environment, ExitCode: verdict.ExitEnvironment}}
 		if errors.Is(err, control.ErrOption) {
 			result.ExitCode = verdict.ExitUsage
 		}
-		return result, p.withMachines(err)
+		return result, p.virtual.withMachines(err, p.CommandLines())
 	}
 
 	result, unjudged := recorded.Judge(ctx)
 	if errors.Is(err, control.ErrOption) {
 		result.ExitCode = verdict.ExitUsage
 	} else if result.Verdict == chaos.Environment && err != nil {
-		err = p.withMachines(err)
+		err = p.virtual.withMachines(err, p.CommandLines())
 	} else if result.Verdict != chaos.Pass && len(result.Faults) == 0 && !result.Interrupted && test.Say != nil {
 		for _, line := range p.CommandLines() {
 			test.Say("node    " + line)
@@ -52,12 +52,12 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 }
 
 // withMachines adds to the error of a start how the nodes of a folder were started, and what they lacked.
-func (p *Plan) withMachines(err error) error {
-	if err == nil || len(p.lab.Machines) == 0 {
+func (v *virtualNodes) withMachines(err error, commandLines []string) error {
+	if err == nil || len(v.lab.Machines) == 0 {
 		return err
 	}
 
-	for _, line := range slices.Concat(p.CommandLines(), p.lab.Limits) {
+	for _, line := range slices.Concat(commandLines, v.lab.Limits) {
 		err = fmt.Errorf("%w · %s", err, line)
 	}
 	return err
@@ -68,20 +68,21 @@ type brokenClient struct{ error }
 
 func (b brokenClient) Unwrap() error { return b.error }
 
-func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
+// record executes the test in a bubble of virtual time, and returns what it has measured.
+func (v *virtualNodes) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began = time.Now()
 	test.Progress = nil
 	hugeheap.Use()
-	if !p.Application() { // its checks decide during the run, and would blame it for the killed services
-		p.lab.Halted = func() bool { return ctx.Err() != nil && !errors.As(context.Cause(ctx), new(brokenClient)) }
+	if !v.lab.Application { // its checks decide during the run, and would blame it for the killed services
+		v.lab.Halted = func() bool { return ctx.Err() != nil && !errors.As(context.Cause(ctx), new(brokenClient)) }
 	}
 
-	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
-		if p.supervised() || child.HasLentCore() {
+	enter.BubbleAt(ctx, v.start, func(ctx context.Context) {
+		if v.supervised() || child.HasLentCore() {
 			defer child.StayOnCore()()
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
-		p.lab.Abort = func() { cancel(machine.ErrAborted) }
+		v.lab.Abort = func() { cancel(machine.ErrAborted) }
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
 			closeSystem(s)
@@ -109,6 +110,7 @@ func (p *Plan) Repeats(ctx context.Context, first chaos.Result, changes ...func(
 		first.Fingerprint)
 }
 
+// again builds and records the run a second time, and restores the plan. It returns the first difference, or an empty string.
 func (p *Plan) again(ctx context.Context, first chaos.Result, changes []func(*chaos.Test) error) (difference string, err error) {
 	temp, err := scratch.Make()
 	if err != nil {
@@ -137,11 +139,11 @@ func (p *Plan) again(ctx context.Context, first chaos.Result, changes []func(*ch
 	if !maps.Equal(test.About.Tested, first.Tested) {
 		return "", errors.New("a program or an image has changed")
 	}
-	if _, err := p.record(ctx, test); err != nil || ctx.Err() != nil {
+	if _, err := p.virtual.record(ctx, test); err != nil || ctx.Err() != nil {
 		return "", errors.Join(err, context.Cause(ctx))
 	}
 
-	if difference = before.lab.Trace.Difference(p.lab.Trace); difference != "" {
+	if difference = before.virtual.lab.Trace.Difference(p.virtual.lab.Trace); difference != "" {
 		return difference, nil
 	}
 	digest, err := record.Digest(test.Dir.Dir())

@@ -148,7 +148,7 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 		}
 		isRepeatable := exists(harness.HistoryFile) || exists(chaos.ExecutedFile)
 		if isRepeatable && !child.InHunt() { // a hunt has its own command, and this one reads the project again
-			fmt.Fprintf(stdout, "repeat  %s\n", p.Command())
+			fmt.Fprintf(stdout, "repeat  %s\n", p.Invocation().Command())
 		}
 	}
 	if reported != nil {

@@ -34,7 +34,7 @@ const (
 func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result chaos.Result, err error) {
 	result.Verdict = chaos.Environment
 	result.ExitCode = verdict.ExitEnvironment
-	j, err := kubernetes.CreateJob(ctx, p.Namespace, "raftlab-run-", p.JobSpec())
+	j, err := kubernetes.CreateJob(ctx, p.Namespace, "raftlab-run-", p.Invocation().JobSpec())
 	if err != nil {
 		return result, err
 	}

@@ -55,7 +55,7 @@ func Packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Findi
 			return err
 		}
 
-		flags := again.RunFlags()
+		flags := again.Invocation().RunFlags()
 		if !run.Schedule.Upgrades() { // raftlab run would refuse it
 			delete(flags, "image-old")
 		}

@@ -40,6 +40,7 @@ type options struct {
 	hunt.Hunt
 	request  launch.Request // of each run, without its schedule
 	given    []*pflag.Flag  // the user's flags of `raftlab run`, for the commands that the summary prints, and for those of pods
+	fields   launch.HuntFields
 	faults   string
 	lasts    time.Duration
 	seedText string
@@ -168,7 +169,7 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := p.SetHuntFields(own); err != nil {
+	if h.fields, err = p.SetHuntFields(own); err != nil {
 		return nil, err
 	}
 
@@ -198,7 +199,7 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 	if h.toleratesFailures(p) {
 		h.request.KeepGoing = true
 	}
-	return p, p.NameHuntField(err)
+	return p, h.fields.Blame(err)
 }
 
 func (h *options) do(stdout io.Writer, p *launch.Plan) error {
@@ -206,7 +207,7 @@ func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 	h.Deadline = began.Add(h.lasts)
 	space, err := p.Space(nil, h.faults) // finds mistakes before anything is built
 	if err != nil {
-		return p.NameHuntField(err)
+		return h.fields.Blame(err)
 	}
 
 	ctx, stop := cli.Interruptible()

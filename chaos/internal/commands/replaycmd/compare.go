@@ -58,7 +58,7 @@ func compare(ctx context.Context, t several.Tries, original *launch.Plan, change
 
 // printRedeclared says which fields of x-raftlab differ from those of the run.
 func printRedeclared(stdout io.Writer, changed, original *launch.Plan) {
-	for _, sentence := range changed.Redeclared(original) {
+	for _, sentence := range changed.Invocation().Redeclared(original.Invocation()) {
 		fmt.Fprintln(stdout, "changed "+sentence)
 	}
 }

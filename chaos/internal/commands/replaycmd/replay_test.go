@@ -95,7 +95,7 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	if err != nil {
 		t.Fatalf("the settings of the replay are refused: %v", err)
 	}
-	if again := replay.Command(); !strings.Contains(again, "--leader-within 1m0s") {
+	if again := replay.Invocation().Command(); !strings.Contains(again, "--leader-within 1m0s") {
 		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
 	}
 }

@@ -160,7 +160,7 @@ func (j *shrinkJob) write(begin schedule.Candidate) error {
 	small.Schedule = p.LoadedSchedule()
 	p.ScheduleFile = filepath.Join(j.run.Dir, "shrunk.txt")
 	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s",
-		p.Command(), begin, small, j.run.Failure[0].Identity(), small.Schedule)
+		p.Invocation().Command(), begin, small, j.run.Failure[0].Identity(), small.Schedule)
 	if err := harness.ReplaceFile(j.run.Dir, "shrunk.txt", []byte(text)); err != nil {
 		return err
 	}

@@ -35,13 +35,14 @@ func sparesIn(f *folder.Folder, project *types.Project) (s spares) {
 	return s
 }
 
-func (p *Plan) spares() spares {
-	f := p.adapter.folder
-	if f == nil || f.Application() || p.Project != "" {
+// spares returns those of a cluster in a private copy. Any other project has none.
+func (pr userProject) spares() spares {
+	f := pr.folder
+	if f == nil || f.Application() || pr.Project != "" {
 		return spares{}
 	}
 
-	project, err := readFolder(f, p.Profile)
+	project, err := readFolder(f, pr.Profile)
 	if err != nil { // the backend reports it
 		return spares{}
 	}
@@ -49,7 +50,7 @@ func (p *Plan) spares() spares {
 }
 
 // asNodes returns the settings in which the spare services are nodes.
-func (s spares) asNodes(settings Settings) Settings {
+func (s spares) asNodes(settings ProjectSettings) ProjectSettings {
 	if len(s.services) == 0 {
 		return settings
 	}
@@ -63,23 +64,23 @@ func (s spares) asNodes(settings Settings) Settings {
 }
 
 // fitSpares leaves out the faults for which no spare node remains, and names them.
-func (p *Plan) fitSpares() {
-	if swarm.NewNodes(p.Schedule.Events...) == 0 {
+func (pr userProject) fitSpares(d *draft) {
+	if swarm.NewNodes(d.Events...) == 0 {
 		return
 	}
-	left := p.spares().nodes
+	left := pr.spares().nodes
 	if left == 0 { // the backend makes its own nodes, or refuses these faults
 		return
 	}
 
 	var kept []schedule.Event
-	for _, e := range p.Schedule.Events {
+	for _, e := range d.Events {
 		if swarm.NewNodes(e) > left {
-			p.Unsupported = append(p.Unsupported, fmt.Sprintf("%s: %v", e, containers.ErrNoSpares))
+			d.unsupported = append(d.unsupported, fmt.Sprintf("%s: %v", e, containers.ErrNoSpares))
 			continue
 		}
 		left -= swarm.NewNodes(e)
 		kept = append(kept, e)
 	}
-	p.Schedule.Events = kept
+	d.Events = kept
 }

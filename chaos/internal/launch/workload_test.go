@@ -6,17 +6,18 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/schedule"
 	"raftlab/linearizability/judge"
 )
 
 func TestARunTakesEachModelOfCheckThatAWorkloadCanTest(t *testing.T) {
 	for line := range strings.Lines(judge.Models()) {
 		model := strings.Fields(line)[0]
-		p := &Plan{Request: NewFlags().Request}
-		p.Model = model
-		err := p.findWorkload()
-		if foreign := model == "mutex" || model == "strings" || model == "linearizable-counter"; (err != nil) != foreign || !foreign && len(p.workload.Checkers) == 0 {
-			t.Errorf("the model %s gets the workload %s with the error %v", model, p.workload.Name, err)
+		r := NewFlags().Request
+		r.Model = model
+		w, err := r.findWorkload(schedule.Schedule{}, model)
+		if foreign := model == "mutex" || model == "strings" || model == "linearizable-counter"; (err != nil) != foreign || !foreign && len(w.Checkers) == 0 {
+			t.Errorf("the model %s gets the workload %s with the error %v", model, w.Name, err)
 		}
 	}
 }

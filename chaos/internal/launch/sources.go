@@ -18,12 +18,18 @@ import (
 	"raftlab/internal/virtual/overlay"
 )
 
-// This file finds the files that the run of a folder uses, from the structure of its project.
+// sources finds the files and commits from which the project of a folder is built. It only reads.
+type sources struct {
+	ProgramSettings
+	client  string // the value of --client
+	project userProject
+	virtual virtualNodes
+}
 
-// Sources reads what another user needs of the folder, beside its commit. The runs are in `out`.
-func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error) {
-	f := p.adapter.folder
-	source, err := locateProject(folderOptions(f, p.spares().asNodes(p.Settings).Profile))
+// collect reads the files that a run uses, and leaves out those with secrets.
+func (src sources) collect(ctx context.Context, out, tokenFile string) (*parcel.Sources, error) {
+	f := src.project.folder
+	source, err := locateProject(folderOptions(f, src.project.spares().asNodes(src.project.ProjectSettings).Profile))
 	if err != nil {
 		return nil, err
 	}
@@ -35,60 +41,60 @@ func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error)
 	u := &usedFiles{compose: project, built: map[string]bool{}}
 	u.Project = parcel.Project{Dir: f.Dir, Out: out, Compose: source.Files, Idle: project.DisabledServiceNames()}
 	u.Variables, _ = composefile.Variables(f.Dir, nil) // Load has read them
-	u.add(p.fromContexts...)
-	u.add(p.knownFile())
-	u.Private = append(u.Private, p.TokenFile)
-	p.addPrograms(ctx, u)
+	u.add(src.virtual.fromContexts...)
+	u.add(src.project.knownFile())
+	u.Private = append(u.Private, tokenFile)
+	src.addPrograms(ctx, u)
 
 	for _, name := range project.ServiceNames() {
-		if p.runsService(name) {
-			u.addService(project.Services[name], !p.Virtual() || slices.Contains(p.imaged, name))
+		if src.runsService(name) {
+			u.addService(project.Services[name], !src.project.isVirtual || slices.Contains(src.virtual.imaged, name))
 		} else {
 			u.Idle = append(u.Idle, name)
 		}
 	}
-	if p.Application() {
+	if src.project.isApplication() {
 		for _, name := range slices.Concat(slices.Collect(maps.Values(applicationOf("", f).Files()))...) {
-			u.add(p.inFolder(name))
+			u.add(src.inFolder(name))
 		}
 	}
 	return parcel.Collect(u.Project)
 }
 
-func (p *Plan) runsService(name string) bool {
-	return !slices.Contains(p.leftOut, name) && !p.isOmitted(name)
+func (src sources) runsService(name string) bool {
+	return !slices.Contains(src.virtual.leftOut, name) && !src.project.isOmitted(name)
 }
 
 // scriptExtensions tell the program of an interpreter from its other arguments.
 var scriptExtensions = []string{".py", ".js", ".mjs", ".ts", ".rb", ".pl", ".php", ".sh", ".go", ".java"}
 
 // addPrograms adds the client, and the sources of the Go programs that are compiled on this machine.
-func (p *Plan) addPrograms(ctx context.Context, u *usedFiles) {
-	f := p.adapter.folder
-	goClient := cmp.Or(p.GoClient, f.Values()["go-client"])
-	for _, pkg := range p.localPackages() {
-		path, _ := filepath.Abs(p.inFolder(pkg)) // the folder was read, so the working directory exists
+func (src sources) addPrograms(ctx context.Context, u *usedFiles) {
+	f := src.project.folder
+	goClient := cmp.Or(src.GoClient, f.Values()["go-client"])
+	for _, pkg := range src.localPackages() {
+		path, _ := filepath.Abs(src.inFolder(pkg)) // the folder was read, so the working directory exists
 		u.addGo(ctx, path, pkg == goClient)
 	}
 
-	isCompiled := p.Virtual() && p.GoClient != ""
-	if f.Prepare != "" && (!p.Virtual() || p.supervised()) {
+	isCompiled := src.project.isVirtual && src.GoClient != ""
+	if f.Prepare != "" && (!src.project.isVirtual || src.virtual.supervised()) {
 		u.Opaque = u.Opaque || !buildsUsualProgram(f)
 		for _, build := range dockerfile.GoBuildsIn(u.compose.WorkingDir, f.Prepare) {
-			isClient := build.Program == filepath.Base(p.Client)
+			isClient := build.Program == filepath.Base(src.client)
 			isCompiled = isCompiled || isClient
 			if filepath.IsAbs(build.Package) {
 				u.addGo(ctx, filepath.Join(build.Package, build.File), isClient)
 			}
 		}
 	}
-	if isCompiled || p.Client == "" {
+	if isCompiled || src.client == "" {
 		return
 	}
 
 	u.Opaque = true
-	u.Client = append(u.Client, p.Client) // a path may have spaces
-	for i, argument := range strings.Fields(p.Client) {
+	u.Client = append(u.Client, src.client) // a path may have spaces
+	for i, argument := range strings.Fields(src.client) {
 		if i == 0 || slices.Contains(scriptExtensions, filepath.Ext(argument)) {
 			u.Client = append(u.Client, argument)
 		} else {

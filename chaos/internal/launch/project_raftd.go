@@ -17,7 +17,6 @@ import (
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/compose/projectcopy"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownsource"
 )
 
@@ -138,9 +137,9 @@ func nodesFromClone(project *types.Project) (nodes []string, dir string) {
 const labSettings = "--lab --snapshot-entries=50 --tail-entries=10"
 
 // useWorkingTree returns the images for a private copy that would build raftd from a clone. The local Go compiles them, so the copy needs no
-// base image, and never runs an outdated one. It adds labSettings to the plan.
-func (p *Plan) useWorkingTree(ctx context.Context, s *setup) (images map[string]string, _ error) {
-	project, unreadable := readProject(p.composeOptions())
+// base image, and never runs an outdated one. Without --nodes, these services become the nodes.
+func (pr *userProject) useWorkingTree(ctx context.Context, s *setup) (images map[string]string, _ error) {
+	project, unreadable := readProject(pr.options())
 	if unreadable != nil { // only the installed Compose can read it
 		return nil, nil
 	}
@@ -159,10 +158,9 @@ func (p *Plan) useWorkingTree(ctx context.Context, s *setup) (images map[string]
 	for _, name := range nodes {
 		images[name] = image
 	}
-	if p.Services == "" {
-		p.Services = strings.Join(nodes, ",")
+	if pr.Services == "" {
+		pr.Services = strings.Join(nodes, ",")
 	}
-	p.Schedule.Settings = slices.Concat([]string{labSettings}, p.Schedule.Settings)
 	s.tested["image"] = image
 	return images, nil
 }
@@ -173,49 +171,26 @@ func runningRaftd(project string) (images, projects []string) {
 	return all[project], slices.Sorted(maps.Keys(all))
 }
 
-// A removed raftd node can return only without its data. So in a running project, the lab changes only members that it has created.
-
-var errKeepsMembers = fmt.Errorf("it would remove one of your nodes, which could only rejoin without its data; "+
-	"use the add fault, or run without --project to test a private copy: %w", harness.ErrUnsupported)
-
-// keepingMembers refuses the faults that replace nodes.
-type keepingMembers struct{ control.Able }
-
-func (k keepingMembers) Can(ctx context.Context, a control.Ability) error {
-	if a == control.Resize {
-		return errKeepsMembers
-	}
-	return k.Able.Can(ctx, a)
-}
-
-// ableFor returns what decides whether a fault is possible.
-func (p *Plan) ableFor(f fault.Fault) control.Able {
-	if len(p.running) > 0 && f.Kind != fault.Add {
-		return keepingMembers{p.able}
-	}
-	return p.able
-}
-
 // fitRunning redirects membership faults from the user's nodes to new members, and says so. If the user has named the node,
 // the fault stays, and is refused.
-func (p *Plan) fitRunning() error {
-	if len(p.running) == 0 {
+func (pr userProject) fitRunning(d *draft) error {
+	if len(pr.running) == 0 {
 		return nil
 	}
 
-	for i, e := range p.Schedule.Events {
+	for i, e := range d.Events {
 		takesMember := slices.Contains([]fault.Kind{fault.Remove, fault.Replace, fault.Wipe}, e.Fault.Kind)
-		isNamedByUser := e.Fault.Target.Names() != nil && (p.ScheduleFile != "" || p.Faults != "")
+		isNamedByUser := e.Fault.Target.Names() != nil && d.isUsers
 		if takesMember && !isNamedByUser {
-			p.Unsupported = append(p.Unsupported, fmt.Sprintf("%s among your nodes; the lab adds and removes a member of its own instead", e.Fault))
-			p.Schedule.Events[i].Fault = fault.Fault{Kind: fault.Add, Target: fault.All}
+			d.unsupported = append(d.unsupported, fmt.Sprintf("%s among your nodes; the lab adds and removes a member of its own instead", e.Fault))
+			d.Events[i].Fault = fault.Fault{Kind: fault.Add, Target: fault.All}
 		}
 	}
 
-	for _, f := range p.Schedule.Planned() {
-		if f.Kind == fault.Add && int(f.Value("count")) >= len(p.running) {
+	for _, f := range d.Planned() {
+		if f.Kind == fault.Add && int(f.Value("count")) >= len(pr.running) {
 			return usage("%s: %s: the lab adds fewer members than the project has nodes (%d), so that your nodes keep a quorum on their own; "+
-				"run without --project to test a private copy", p.origin, f, len(p.running))
+				"run without --project to test a private copy", d.origin, f, len(pr.running))
 		}
 	}
 	return nil
