@@ -5,22 +5,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run/clients"
 	"raftlab/chaos/internal/run/console"
-	"raftlab/chaos/internal/run/inject"
 	"raftlab/chaos/internal/run/live"
 	"raftlab/chaos/internal/run/problems"
 	"raftlab/chaos/internal/run/processes"
-	"raftlab/chaos/internal/wire/burst"
-	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
@@ -28,8 +23,9 @@ import (
 	"raftlab/internal/harness/loadgen"
 )
 
-// services is the subject and the inject.Subject of a run whose nodes are the containers of an application. A watch.Watch takes the place
-// of the clients, the monitor and the final reads: it learns the baseline, and waits after each heal until the services return to it.
+// services is the subject of a run whose nodes are the containers of an application. A watch.Watch takes the place of the clients, the
+// monitor and the final reads. It learns the baseline, which is the steady state without faults, and waits after each heal until the
+// services return to it. services owns the watch, and sets the driver's load.
 type services struct {
 	test     *Test // only its schedule changes
 	observer *live.Observer
@@ -64,31 +60,7 @@ func (p *services) tap(system application.System, baseline *application.Baseline
 	return tapped{System: p.test.System, Listener: p.listener, services: p}
 }
 
-// tapped is the system of an application during one run. The faults that act on messages find their methods here.
-type tapped struct {
-	harness.System
-	containers.Listener
-	services *services
-}
-
-func (t tapped) Unwrap() harness.System { return t.System }
-
-// TryStep executes the fault `step`.
-func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) ([]steps.Trial, string, error) {
-	return t.services.watch.TryStep(ctx, number, strike, p)
-}
-
-// Burst executes the fault `burst`.
-func (t tapped) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
-	defer t.services.waiting("the application to drain the burst's backlog")()
-	return t.services.watch.Burst(ctx, number, limits)
-}
-
-// TrySecondCopy executes the fault `second-copy`.
-func (t tapped) TrySecondCopy(ctx context.Context, planned steps.SecondCopy, r steps.Replicas) (steps.SecondCopy, error) {
-	return t.services.watch.TrySecondCopy(ctx, planned, r)
-}
-
+// isApplication reports whether a system is a project of different services, and no cluster of equal nodes.
 func isApplication(s harness.System) bool {
 	_, is := harness.Capability[*application.System](s)
 	return is
@@ -133,6 +105,7 @@ func (p *services) start(ctx context.Context, _ *startingSystem) (map[string]str
 	return nil, p.test.fitSchedule(p.observer)
 }
 
+// learn sets the baseline of services.system.
 func (p *services) learn(ctx context.Context) error {
 	p.console.Say("the services are up; recording their baseline without faults")
 	defer p.waiting("the baseline")()
@@ -149,6 +122,7 @@ func (p *services) dropJobs() {
 	}
 }
 
+// warmUp starts the project's own load, and waits until the application is healthy under it.
 func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (_ []string, err error) {
 	if p.ended != nil {
 		declared, _ := p.test.declaredExits() // checkOptions has reported the error
@@ -172,10 +146,6 @@ func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (_ []s
 // watchExits restarts nothing, because only their restart policies may start the services again.
 func (*services) watchExits(context.Context) {}
 
-func (p *services) UntilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
-	return p.watch.UntilBroken(ctx)
-}
-
 // advise passes a hint of the watch on to the user, and to the hunt.
 func (p *services) advise(text string) {
 	p.console.Say("%s", text)
@@ -184,91 +154,7 @@ func (p *services) advise(text string) {
 	}
 }
 
-func (p *services) Spared() []string { return p.watch.Outside() }
-
-func (p *services) Strike(t *inject.Scheduled) {
-	if t.Fault.Kind == fault.AtStep {
-		p.watch.StrikeAtStep()
-		return
-	}
-	stops := t.Fault.MayRestart() || t.Impact().StopsProcess()
-	p.watch.Strike(t.Nodes, stops)
-
-	if t.Fault.Kind == fault.Reset && t.Event.For >= application.Long { // a hunt's second try, after a short one has met no packet
-		p.watch.ProvokeTraffic(t.Event.For)
-	}
-}
-
-// Outlast keeps no fault, because an application need not serve anybody during one.
-func (*services) Outlast(context.Context, *inject.Scheduled) {}
-
-func (p *services) Recover(ctx context.Context, t *inject.Scheduled, healed error) {
-	if t.Impact().Cut != nil {
-		p.watch.HealedCut(t.Event.For)
-	} else {
-		p.watch.Healed()
-	}
-
-	if healed != nil {
-		p.problems.NoteFailedHeal(&t.Record, healed)
-	}
-	if healed != nil || t.Unsettled {
-		return
-	}
-
-	done := p.waiting("the services to recover")
-	outcome := p.watch.Recover(ctx, t.Number)
-	done()
-
-	for _, d := range outcome.Damage {
-		p.console.Say("check %q failed, but later requests are correct, so the run continues: %s", d.Check, humanize.Printable(d.Brief()))
-	}
-
-	switch {
-	case len(outcome.Damage) > 0:
-	case outcome.Recovered && outcome.Observed:
-		p.console.Say("back to baseline %v after #%d healed", humanize.Duration(outcome.Took), t.Number)
-	case outcome.Recovered:
-		p.console.Say("nothing failed after #%d healed, but its target shows no activity", t.Number)
-	}
-	for _, trouble := range outcome.Troubles {
-		p.console.Say("not recovered: %s", humanize.Printable(trouble.String())) // the verdict names the faults that may be to blame
-	}
-}
-
-// Extend follows the orders of the hunt, as long as all works.
-func (p *services) Extend(ctx context.Context, start time.Time) bool {
-	if p.system.Guide == nil || ctx.Err() != nil || p.watch.Broken() || len(p.problems.Unhealed) > 0 {
-		return false
-	}
-
-	order := p.system.Guide(application.Report{Age: p.watch.Age(), Damaged: p.watch.NewlyDamaged()})
-	for order.Reach.Lived > 0 {
-		baseline, age := p.watch.Reach(ctx, order.Reach)
-		p.test.Schedule.End = max(p.test.Schedule.End, time.Since(start).Truncate(time.Second)) // so that a replay lasts as long
-		if baseline == nil {
-			return false
-		}
-		order = p.system.Guide(application.Report{Age: age, Baseline: baseline})
-	}
-	if order.Schedule == "" {
-		return false
-	}
-
-	longer, err := schedule.ParseSchedule(strings.NewReader(order.Schedule))
-	if err != nil {
-		p.console.Say("the hunt sent an invalid schedule: %s", humanize.OneLine(err))
-		return false
-	}
-	p.test.Schedule.Events = longer.Events
-	p.test.Schedule.End = longer.End
-	return true
-}
-
-func (p *services) EndSchedule(_ context.Context, result inject.Result) string {
-	return application.Begun(p.test.Schedule, result.Faults).String()
-}
-
+// settle stops the load, and checks the services and the invariants a last time.
 func (p *services) settle(ctx context.Context, r *record.Record) {
 	defer p.waiting("the final check of the services and invariants")()
 	p.watch.Settle(ctx, p.clients.Stop, p.observer.Cluster.Start)

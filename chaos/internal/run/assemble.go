@@ -49,7 +49,8 @@ func (t *Test) assemble(baseline *application.Baseline, abort context.CancelCaus
 	keeper := processes.NewKeeper(observer)
 
 	driver := &clients.Driver{
-		Observer: observer, Faults: faults, Pace: timing, Workload: t.Workload, Count: t.Clients, ValueSize: t.ValueSize, Console: out, Began: time.Now(),
+		Observer: observer, Faults: faults, Pace: timing, Console: out,
+		Workload: t.Workload, Count: t.Clients, ValueSize: t.ValueSize, Began: time.Now(),
 	}
 	observer.OnLeaderChange = driver.HurryBriefly
 
@@ -57,12 +58,15 @@ func (t *Test) assemble(baseline *application.Baseline, abort context.CancelCaus
 		Observer: observer, Faults: faults, Pace: timing, Console: out, KeepGoing: t.KeepGoing || isApplication(t.System),
 		Rules: func(r *record.Record) { t.describeRules(r, observer, driver) },
 	}
-	auditor := &audit.Auditor{Observer: observer, Faults: faults, Pace: timing, Keeper: keeper, Clients: driver, Watcher: watcher, Schedule: &t.Schedule}
+	auditor := &audit.Auditor{
+		Observer: observer, Faults: faults, Pace: timing, Keeper: keeper, Clients: driver, Watcher: watcher, Schedule: &t.Schedule,
+	}
 	injector := &inject.Injector{
 		Schedule: &t.Schedule, Observer: observer, Faults: faults, Pace: timing, Console: out, Keeper: keeper, Clients: driver,
 		Auditor: auditor, Agents: &inject.Agents{Console: out}, Problems: trouble,
 	}
 
+	// Only the subject differs between an application and a cluster.
 	var tested subject
 	if system, ok := harness.Capability[*application.System](t.System); ok {
 		own := &services{test: t, observer: observer, console: out, keeper: keeper, clients: driver, problems: trouble}

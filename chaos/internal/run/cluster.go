@@ -92,6 +92,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 	return reported
 }
 
+// warmUp starts the clients, and takes the cluster through the tests of package warmup.
 func (c *equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (unjoined []string, err error) {
 	t := c.test
 	declared, _ := t.declaredExits() // checkOptions has reported the error

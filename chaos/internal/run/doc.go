@@ -9,7 +9,7 @@
 // # The parts
 //
 // A run has no shared state. Each part below owns one piece, and only its methods change that piece. assemble.go creates the parts, and
-// gives each those that it uses. A package imports only those above it in this list.
+// gives each those that it uses. Each has a package, which imports only those above it in this list.
 //
 //   - console: the lines for the user.
 //   - problems: what went wrong with the lab's own work.
@@ -23,7 +23,7 @@
 //   - inject: the injector, with the schedule's progress and the journal.
 //
 // The phases that differ between a cluster and an application belong to the subject. For a cluster they are in cluster.go and takeover.go,
-// and for an application in application.go.
+// and for an application in application.go and application_faults.go.
 //
 // # Invariants
 //

@@ -17,6 +17,7 @@ import (
 
 // This file has the waits of a cluster after a heal. They change the record of the fault, and takeover.recoveryHasHung.
 
+// Recover waits until the nodes are ready for the next fault.
 func (c *takeover) Recover(ctx context.Context, t *inject.Scheduled, healed error) {
 	if healed != nil && t.HealsAlone() {
 		c.problems.NoteFailedHeal(&t.Record, healed)

@@ -53,6 +53,7 @@ func (c *takeover) Strike(t *inject.Scheduled) {
 	}
 }
 
+// Outlast keeps a fault in force until new nodes have caught up, a new leader has served clients, and nothing stalls.
 func (c *takeover) Outlast(ctx context.Context, t *inject.Scheduled) {
 	c.measureChain(t.Record)
 	c.awaitNewcomers(ctx, t)

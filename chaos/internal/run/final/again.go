@@ -14,6 +14,8 @@ import (
 	"raftlab/linearizability"
 )
 
+// This file repeats the final reads of keys on which the nodes disagree. It adds to the history, and to the record of the final reads.
+
 // differences finds the keys for which the final reads of two nodes returned different values.
 //
 // One difference proves nothing, because a write of unknown outcome may take effect between two reads. But a node that has skipped

@@ -97,7 +97,7 @@ func (t *Scheduled) soonAfter(other *Scheduled, moment time.Duration) bool {
 	return t.Event.When.On == schedule.AtTime && other.Event.When.On == schedule.AtTime && gap >= 0 && gap < burstGap
 }
 
-// prompt reports whether t must strike at its moment, even if no node leads then.
+// prompt reports whether t must strike at its moment, even if there is no leader then.
 func (t *Scheduled) prompt() bool {
 	when := t.Event.When
 	return afterHeal(when) || when.On == schedule.WhenSnapshot || when.Within > 0 ||
