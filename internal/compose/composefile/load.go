@@ -30,11 +30,8 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 		return nil, err
 	}
 
-	for _, file := range s.Files { // the loader has no limit
-		_, err := read(file)
-		if errors.Is(err, ErrTooLarge) {
-			return nil, err
-		}
+	if err := s.checkSizes(variables); err != nil {
+		return nil, err
 	}
 
 	options := []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), cli.WithProfiles(s.profiles(variables))}
@@ -62,7 +59,7 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 // If that fails too, the error is that of Load.
 func (s Source) LoadOr(ctx context.Context, config func() (string, error)) (*types.Project, error) {
 	project, refused := s.Load(ctx)
-	if project != nil {
+	if project != nil || errors.Is(refused, ErrTooLarge) {
 		return project, refused
 	}
 

@@ -160,6 +160,9 @@ func Variables(dir string, env []string) (types.Mapping, error) {
 
 	err := cli.WithEnvFiles(files...)(o)
 	if err == nil {
+		err = checkSize(o.EnvFiles...)
+	}
+	if err == nil {
 		err = cli.WithDotEnv(o)
 	}
 	maskVariables(o.Environment)
