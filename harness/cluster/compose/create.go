@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -12,19 +13,31 @@ import (
 	"raftlab/harness/cluster/docker"
 )
 
-// createCopy creates the containers of a copy with their gates. If an image is missing, it creates them twice, because no other command
-// pulls and builds just what `up` would.
+// createCopy creates the containers of a copy with their gates. A gate repeats the command of its image, which Compose may pull or build
+// only now: if it is missing, or for another platform. No other command pulls and builds just what `up` would, so createCopy then creates
+// the containers twice.
 func (c *Cluster) createCopy(ctx context.Context, project resolved, gates map[string][]string) error {
-	err := c.addGates(ctx, gates)
-	lacksImage := errors.As(err, new(docker.ImageMissing))
-	if err != nil && !lacksImage {
-		return err
-	}
-	if err := c.createInFreeSubnets(ctx, project); err != nil || !lacksImage {
+	copied, err := c.loadCopy(ctx)
+	if err != nil {
 		return err
 	}
 
-	if err := c.addGates(ctx, gates); err != nil {
+	expected, err := c.gatesFile(ctx, copied, gates)
+	if expected != nil {
+		err = c.addOverride(gatesName, expected)
+	}
+	if err != nil && !errors.As(err, new(docker.ImageMissing)) {
+		return err
+	}
+	if err := c.createInFreeSubnets(ctx, project); err != nil {
+		return err
+	}
+
+	actual, err := c.gatesFile(ctx, copied, gates)
+	if err != nil || bytes.Equal(actual, expected) {
+		return err
+	}
+	if err := c.addOverride(gatesName, actual); err != nil {
 		return err
 	}
 	return c.create(ctx, project)

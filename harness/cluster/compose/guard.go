@@ -19,7 +19,10 @@ import (
 
 // This file keeps a private copy from reaching anything outside itself, however it learns the address.
 
-const gateVolume = "raftlab-gate"
+const (
+	gateVolume = "raftlab-gate"
+	gatesName  = "gates.yaml"
+)
 
 // guard is the docker.Guard of a copy, with what turns its reports into errors.
 type guard struct {
@@ -43,12 +46,11 @@ func (p *privateCopy) gates(hasTap bool) map[string][]string {
 	return gates
 }
 
-// addGates adds a compose file to c.command in which each service begins with its gate. The error is docker.ImageMissing if Compose must
+// gatesFile returns a compose file in which each service of the copy begins with its gate. The error is docker.ImageMissing if Compose must
 // first pull or build an image, which has the rest of the command.
-func (c *Cluster) addGates(ctx context.Context, gates map[string][]string) error {
-	copied, err := c.loadCopy(ctx)
-	if err != nil || len(gates) == 0 {
-		return err
+func (c *Cluster) gatesFile(ctx context.Context, copied *types.Project, gates map[string][]string) ([]byte, error) {
+	if len(gates) == 0 {
+		return nil, nil
 	}
 
 	services := object{}
@@ -56,16 +58,11 @@ func (c *Cluster) addGates(ctx context.Context, gates map[string][]string) error
 		config := copied.Services[name]
 		image, err := docker.FindImage(ctx, cmp.Or(config.Image, c.project+c.command.separator()+name))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		services[name] = gated(config, image, gate)
 	}
-
-	text, err := yaml.Marshal(object{"services": services, "volumes": object{gateVolume: object{}}})
-	if err != nil {
-		return err
-	}
-	return c.addOverride("gates.yaml", text)
+	return yaml.Marshal(object{"services": services, "volumes": object{gateVolume: object{}}})
 }
 
 // gated returns the fields that put a gate before the command of a service. It combines the service and its image as the daemon does

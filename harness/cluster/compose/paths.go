@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/sets"
 	"raftlab/internal/harness/control"
 )
 
@@ -46,10 +46,10 @@ func (c *Cluster) useEnginePaths(ctx context.Context) error {
 	return c.addOverride("paths.yaml", text)
 }
 
-// addOverride adds a compose file to c.command.
+// addOverride adds a compose file to c.command, or replaces the one with this name.
 func (c *Cluster) addOverride(name string, text []byte) error {
 	file := filepath.Join(c.private.Path(), name)
-	c.command.source.Files = append(slices.Clip(c.command.source.Files), file)
+	c.command.source.Files = sets.Union(c.command.source.Files, []string{file})
 	return os.WriteFile(file, text, 0o600)
 }
 
