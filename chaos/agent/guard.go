@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 
@@ -22,6 +23,7 @@ import (
 // guard keeps the containers of a private copy from reaching anything outside it.
 type guard struct {
 	containers.Guard
+	own    *regexp.Regexp // see ownNames
 	decoys decoys
 
 	mu      sync.Mutex
@@ -54,7 +56,12 @@ func installGate() error {
 // runGuard guards each namespace that a gate hands over, and prints a containers.GuardReport after each line on stdin. When stdin ends,
 // the rules stay, and no container can start any more.
 func runGuard(config containers.Guard, stdin io.Reader, stdout io.Writer) error {
-	g := &guard{Guard: config}
+	own, err := ownNames(config)
+	if err != nil {
+		return err
+	}
+
+	g := &guard{Guard: config, own: own}
 	gates, err := serveGates(guardSocket, g.admit)
 	if err != nil {
 		return err
@@ -79,7 +86,7 @@ func (g *guard) admit(a arrival, n namespace) error {
 	g.guarded = slices.DeleteFunc(g.guarded, g.release)
 
 	c := &guarded{namespace: n, service: a.Service}
-	names := newLookups(g.Guard, a.ResolvConf, &g.decoys)
+	names := newLookups(g.Guard, g.own, a.ResolvConf, &g.decoys)
 	err := n.enter(func() (err error) {
 		if c.filter, err = nftables.New(nftables.AsLasting()); err != nil {
 			return fmt.Errorf("open netlink: %w", rules.Explain(err))

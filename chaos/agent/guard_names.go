@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 // no attempt to leave the copy. An outside name gets a decoy address instead, and a connection to that address tells the name.
 type lookups struct {
 	containers.Guard
+	own       *regexp.Regexp // see ownNames
 	decoys    *decoys
 	resolvers []netip.Addr // the daemon's name servers, which know the containers
 	search    []string     // the domains that the container appends to a name
@@ -27,8 +29,8 @@ type lookups struct {
 // dockerResolver is the address of Docker's embedded name server. Podman's is the gateway of a network.
 var dockerResolver = netip.MustParseAddr("127.0.0.11")
 
-func newLookups(guard containers.Guard, resolvConf string, d *decoys) lookups {
-	l := lookups{Guard: guard, decoys: d}
+func newLookups(guard containers.Guard, own *regexp.Regexp, resolvConf string, d *decoys) lookups {
+	l := lookups{Guard: guard, own: own, decoys: d}
 	for line := range strings.Lines(strings.ToLower(resolvConf)) {
 		words := strings.Fields(line)
 		if len(words) < 2 {
@@ -48,39 +50,26 @@ func newLookups(guard containers.Guard, resolvConf string, d *decoys) lookups {
 	return l
 }
 
-// nameKind says where a name can lead.
-type nameKind int
-
-const (
-	ownName     nameKind = iota // to a container of the copy, or nowhere
-	unsureName                  // one unknown word in a search domain: a server outside, or a service that the project lacks
-	outsideName                 // out of the copy
-)
-
-func (l lookups) kindOf(name string) nameKind {
-	if l.isOwn(name) {
-		return ownName
-	}
-
-	kind := outsideName
-	for _, domain := range l.search {
+// isOwn reports whether a name, with or without a search domain, leads to a container of the copy or nowhere.
+func (l lookups) isOwn(name string) bool {
+	isExpansion := func(domain string) bool {
 		short, isExpanded := strings.CutSuffix(name, "."+strings.TrimSuffix(domain, "."))
-		switch {
-		case !isExpanded || !l.isOwn(short):
-		case strings.Contains(short, ".") || slices.Contains(l.Names, short):
-			return ownName
-		default:
-			kind = unsureName
-		}
+		return isExpanded && l.own.MatchString(short)
 	}
-	return kind
+	return l.own.MatchString(name) || slices.ContainsFunc(l.search, isExpansion)
 }
 
-// isOwn is also true for reverse lookups, and for the names of loopback (RFC 6761, section 6.3).
-func (l lookups) isOwn(name string) bool {
-	isParent := func(domain string) bool { return strings.HasSuffix(name, "."+strings.ToLower(domain)) }
-	return !strings.Contains(name, ".") || slices.Contains(l.Names, name) || slices.ContainsFunc(l.Networks, isParent) ||
-		slices.ContainsFunc([]string{"in-addr.arpa", "ip6.arpa", "localhost"}, isParent)
+// ownNames matches the names of a copy's containers. It also matches the root, reverse lookups, and the names of loopback (RFC 6761,
+// section 6.3).
+func ownNames(guard containers.Guard) (*regexp.Regexp, error) {
+	patterns := append([]string{"", "localhost"}, guard.Generated...)
+	for _, name := range guard.Names {
+		patterns = append(patterns, regexp.QuoteMeta(name))
+	}
+	for _, parent := range append([]string{"in-addr.arpa", "ip6.arpa", "localhost"}, guard.Networks...) {
+		patterns = append(patterns, `.*\.`+regexp.QuoteMeta(strings.ToLower(parent)))
+	}
+	return regexp.Compile("^(?:" + strings.Join(patterns, "|") + ")$")
 }
 
 // resolution is what happens to a query.
@@ -108,8 +97,8 @@ func (l lookups) resolve(packet []byte) resolution {
 	for strings.HasPrefix(name, "_") && question.Type != dnsmessage.TypeA { // such as _etcd-server._tcp.
 		_, name, _ = strings.Cut(name, ".")
 	}
-	kind := l.kindOf(name)
-	if kind == unsureName || kind == ownName && isDaemon { // if an unsure name exists, the filter blocks its address
+	isOwn := l.isOwn(name)
+	if isOwn && isDaemon {
 		return resolution{passes: true}
 	}
 
@@ -117,7 +106,7 @@ func (l lookups) resolve(packet []byte) resolution {
 	reply := dnsmessage.Message{Questions: m.Questions,
 		Header: dnsmessage.Header{ID: m.ID, Response: true, RecursionDesired: m.RecursionDesired, RecursionAvailable: true}}
 	switch {
-	case kind == ownName: // the daemon forwards the name of a container that is down
+	case isOwn: // the daemon forwards the name of a container that is down
 		reply.RCode = dnsmessage.RCodeNameError
 	case question.Type == dnsmessage.TypeSRV:
 		r.sought = name

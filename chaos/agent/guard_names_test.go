@@ -48,8 +48,12 @@ func outcome(t *testing.T, r resolution, d *decoys) string {
 func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 	const docker, podman, peer, upstream = "127.0.0.11", "10.1.0.1", "10.1.0.9", "192.0.2.53"
 	config := containers.Guard{Subnets: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24")}, Gateways: []netip.Addr{netip.MustParseAddr(podman)},
-		Networks: []string{"copy_default", "copy_backEnd"}, Names: []string{"db", "app", "api.shop.test"}}
-	names := newLookups(config, "nameserver 127.0.0.11\nnameserver 10.1.0.1\nsearch dns.podman Corp.Example.\n", new(decoys))
+		Networks: []string{"copy_default", "copy_backEnd"}, Names: []string{"db", "app", "api.shop.test"}, Generated: []string{`shop-db-\d+`}}
+	own, err := ownNames(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := newLookups(config, own, "nameserver 127.0.0.11\nnameserver 10.1.0.1\nsearch dns.podman Corp.Example.\n", new(decoys))
 
 	const a, aaaa, srv, txt, ptr = dnsmessage.TypeA, dnsmessage.TypeAAAA, dnsmessage.TypeSRV, dnsmessage.TypeTXT, dnsmessage.TypePTR
 	for _, c := range []struct {
@@ -70,7 +74,12 @@ func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 		{upstream, "db.corp.example", a, "nxdomain"},
 		{upstream, "api.shop.test.corp.example", a, "nxdomain"},
 		{upstream, "1.2.0.192.in-addr.arpa", ptr, "nxdomain"},
-		{upstream, "staging.corp.example", a, "passes"},
+		{upstream, "shop-db-2", a, "nxdomain"},
+		{docker, "shop-db-2.corp.example", a, "passes"},
+		{docker, "localhost", a, "passes"},
+		{docker, "staging", a, "decoy for staging"},
+		{docker, "shop-db-staging", a, "decoy for shop-db-staging"},
+		{upstream, "staging.corp.example", a, "decoy for staging.corp.example"},
 		{docker, "db.staging.corp.example", a, "decoy for db.staging.corp.example"},
 		{docker, "shop.example.app", a, "decoy for shop.example.app"},
 		{podman, "host.docker.internal", a, "decoy for host.docker.internal"},

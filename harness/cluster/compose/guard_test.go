@@ -1,12 +1,15 @@
 package compose
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -120,25 +123,32 @@ services:
   down: *peer
   beside: *peer
   pinger: *peer
+  unstarted: {<<: *peer, profiles: [debug]}
 networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7261:SUBNET::/64"}]}}}`
+
+// blocked returns the attempts that the guard reports.
+func (p tapped) blocked() string {
+	_, attempts, _ := strings.Cut(fmt.Sprint(p.c.Blocked(p.ctx)), "(")
+	attempts, _, _ = strings.Cut(attempts, ")")
+	return attempts
+}
 
 func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	peerImage := buildPeer(t)
-	p := startTappedProject(t, strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(staying))
-	blocked := func() string {
-		_, attempts, _ := strings.Cut(fmt.Sprint(p.c.Blocked(p.ctx)), "(")
-		attempts, _, _ = strings.Cut(attempts, ")")
-		return attempts
-	}
+	project := strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(staying)
+	p := startTappedWith(t, project, Options{Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
 	for _, service := range []string{"a", "b", "down", "pinger"} {
 		p.await(service+" answers", "ok", func() string { return p.call(service, "nothing") })
 	}
 
+	down := strings.Fields(p.docker("ps", "--format", "{{.ID}} {{.Names}}", "--filter", "name="+p.c.project+".down"))
 	p.must(p.c.Kill(p.ctx, "down", syscall.SIGKILL))
 	for _, host := range []string{"b", "b.shop.invalid", p.c.Addresses("b")[0].String(), p.c.Addresses("b")[1].String()} {
 		p.want("a", "dial "+net.JoinHostPort(host, "7000"), "ok")
 	}
-	p.want("a", "dial down:7000", "no such host")
+	for _, host := range []string{"down", down[0], down[1], "shop-down-1", "shop_down_1", "unstarted", "lab1"} {
+		p.want("a", "try "+host+":7000", "no such host")
+	}
 	p.want("a", "lookup unused.invalid", "ok")
 	p.want("a", "reverse "+p.c.Addresses("b")[0].String(), "ok")
 	p.want("a", "reverse 240.0.0.1", "no such host")
@@ -152,7 +162,11 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	})
 	p.want("a", "try staging.invalid:5432", "i/o timeout")
 	want := "from a to staging.invalid:5432"
-	p.await("the guard has blocked", want, blocked)
+	p.await("the guard has blocked", want, p.blocked)
+
+	p.want("b", "try staging:5432", "i/o timeout")
+	want += ", from b to staging:5432"
+	p.await("the guard has blocked", want, p.blocked)
 
 	twin, err := p.c.Inside().Twin(p.ctx, "beside", "", nil)
 	p.must(err)
@@ -162,14 +176,65 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	_, err = shell.Run(p.ctx, containers.Request{Args: []string{"/peer", "try load.invalid:80"}})
 	p.must(err)
 	want += ", from beside to load.invalid:80"
-	p.await("the guard has blocked", want, blocked)
+	p.await("the guard has blocked", want, p.blocked)
 
 	gateway := net.JoinHostPort(netip.PrefixFrom(p.c.Addresses("pinger")[1], 64).Masked().Addr().Next().String(), "9")
 	p.call("pinger", "datagram "+gateway)
 	p.must(p.c.Kill(p.ctx, "pinger", syscall.SIGKILL)) // its attempt must outlast it
 	p.must(p.c.Start(p.ctx, "down"))
 	p.await("down answers", "ok", func() string { return p.call("down", "nothing") })
-	p.await("the guard has blocked", want+", from pinger to "+gateway, blocked)
+	p.await("the guard has blocked", want+", from pinger to "+gateway, p.blocked)
+}
+
+func TestTheGuardAlsoStopsANodeThatIsAddedOrWiped(t *testing.T) {
+	peerImage := buildPeer(t)
+	outsider := unique("outsider")
+	p := startTappedWith(t, strings.ReplaceAll(`
+x-node: &node {image: PEER, entrypoint: [/raftd], command: [--listen, ":8000"], environment: [RAFTD_IMAGE_VOLUME=1], ports: ["8000"]}
+services: {n1: *node, n2: *node}`, "PEER", peerImage), Options{Raftd: true})
+
+	p.docker("run", "--detach", "--name", outsider, peerImage)
+	t.Cleanup(func() { exec.Command("docker", "rm", "--force", outsider).Run() })
+	outside := p.docker("inspect", "--format", "{{.NetworkSettings.Networks.bridge.IPAddress}}", outsider) + ":7000"
+
+	added, err := p.c.Add(p.ctx)
+	p.must(err)
+	p.must(p.c.Kill(p.ctx, "n2", syscall.SIGKILL))
+	p.must(p.c.Wipe(p.ctx, "n2"))
+	p.must(p.c.Start(p.ctx, "n2"))
+	for _, node := range []string{added.Name, "n2"} {
+		p.await(node+" answers", "ok", func() string { return p.call(node, "nothing") })
+	}
+	p.want("n2", "dial "+added.Name+":7000", "ok")
+	p.must(p.c.Blocked(p.ctx))
+
+	p.want(added.Name, "try "+outside, "i/o timeout")
+	want := "from n1 to " + outside // the line that allows its model allows it too
+	p.await("the guard has blocked", want, p.blocked)
+	p.want("n2", "try "+outside, "i/o timeout")
+	p.await("the guard has blocked", want+", from n2 to "+outside, p.blocked)
+}
+
+func TestAGateHasTheCommandOfAnImageThatComposeHasJustPulled(t *testing.T) {
+	testenv.Long(t)
+	testenv.Require(t, docker.Available(t.Context()))
+	plain, err := findCommand(t.Context())
+	testenv.Require(t, err)
+
+	name := "raftlab-test/" + unique("pulled")
+	if said, err := exec.Command("docker", "tag", image, name).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	pulled := buildPeerImage(t)
+	t.Cleanup(func() { docker.RemoveImage(context.Background(), name) })
+
+	// There is no registry, so a wrapper of Compose moves the name as a pull would.
+	script := fmt.Sprintf(`case " $* " in *" up "*) docker tag %s %s;; esac; exec "$@"`, pulled, name)
+	t.Setenv("PATH", os.Getenv("PATH")+":"+t.TempDir())
+	installed.Store(os.Getenv("PATH"), command{words: append([]string{"sh", "-c", script, "sh"}, plain.words...), old: plain.old})
+
+	p := startTappedProject(t, "services: {a: {image: "+name+", pull_policy: always, ports: ['8000']}}")
+	p.await("a answers", "ok", func() string { return p.call("a", "nothing") })
 }
 
 func TestAGateKeepsTheCommandThatDockerWouldRun(t *testing.T) {

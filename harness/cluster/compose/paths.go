@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/internal/compose/projectcopy"
-	"raftlab/internal/sets"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // This file is for a lab in a container, which knows the files of a project by other paths than the engine.

@@ -81,11 +81,18 @@ networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7261:SUBN
 }
 
 func startTappedProject(t *testing.T, project string) tapped {
-	dir := write(t, "compose.yaml: "+project)
+	return startTappedWith(t, project, Options{})
+}
+
+func startTappedWith(t *testing.T, project string, o Options) tapped {
+	o.File = write(t, "compose.yaml: "+project)
+	o.Application = true
+	o.RunID = unique("tap")
+	o.AgentImage = image
 	p := tapped{T: t, listening: &listening{System: kvdtest.New(image, "")}, ctx: kvdtest.Deadline(t, 10*time.Minute)}
 
 	var err error
-	p.c, err = Start(p.ctx, p.listening, Options{File: dir, Application: true, RunID: unique("tap"), AgentImage: image})
+	p.c, err = Start(p.ctx, p.listening, o)
 	p.must(err)
 	t.Cleanup(func() { p.c.Close(context.Background()) })
 	if p.tap == nil {
@@ -199,10 +206,14 @@ func buildPeer(t *testing.T) string {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
+	return buildPeerImage(t)
+}
+
+func buildPeerImage(t *testing.T) string {
 	peerImage := "raftlab-test/" + unique("peer")
 	program, err := kvdtest.Build(t.TempDir(), "raftlab/harness/cluster/compose/testdata/peer")
 	if err == nil {
-		err = docker.BuildImage(t.Context(), peerImage, "/peer", map[string]string{"/peer": program})
+		err = docker.BuildImage(t.Context(), peerImage, "/peer", map[string]string{"/peer": program, "/raftd": program})
 	}
 	if err != nil {
 		t.Fatal(err)

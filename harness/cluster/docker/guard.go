@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
+	"strings"
 	"sync"
 
 	"github.com/moby/moby/api/types/container"
@@ -30,8 +32,8 @@ type Guard struct {
 	session *links.Session
 }
 
-// StartGuard needs a project whose networks exist, and whose containers mount `volume` at containers.GateDir. It adds the networks to the
-// rules. The caller must call Close.
+// StartGuard needs a project whose networks exist, and whose containers mount `volume` at containers.GateDir. It adds the networks and
+// the names of containers to the rules. The caller must call Close.
 func StartGuard(ctx context.Context, a Adoption, volume string, rules containers.Guard) (*Guard, error) {
 	e, err := connect(ctx)
 	if err != nil {
@@ -63,6 +65,10 @@ func (g *Guard) start(ctx context.Context, a Adoption, volume string, rules cont
 	if err != nil {
 		return fmt.Errorf("start the agent: %w", err)
 	}
+
+	const shortID, addedNode = "[0-9a-f]{12}", ownPrefix + `\d+`
+	startingWith := func(prefix string) string { return regexp.QuoteMeta(strings.ToLower(prefix)) + "[^.]*" }
+	rules.Generated = append(rules.Generated, shortID, addedNode, startingWith(a.Project), startingWith(c.objectName("")))
 
 	text, _ := json.Marshal(rules) // cannot fail for these fields
 	g.session, err = g.engine.converse(ctx, g.container, defaultAgentPath, "guard", string(text))

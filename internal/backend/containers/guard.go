@@ -11,6 +11,8 @@ type Guard struct {
 	Gateways []netip.Addr   `json:"gateways"` // lie in the subnets, but belong to the Docker host
 	Networks []string       `json:"networks"` // the daemon resolves NAME.NETWORK too
 	Names    []string       `json:"names"`    // the host names that the project gives to its services
+	// Generated are regular expressions for the names that Compose, the daemon and the lab give to containers, whether or not these run.
+	Generated []string `json:"generated"`
 
 	// If the copy keeps its published ports, these stay open at the host's addresses.
 	Hosts []netip.Addr `json:"hosts"`

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,6 +141,7 @@ func (h HostAccess) RefuseBlocked(all []containers.Blocked) error {
 func Guard(project *types.Project, keepsPorts bool) (guard containers.Guard) {
 	for _, config := range project.AllServices() {
 		guard.Names = append(guard.Names, hostNamesOf(config)...)
+		guard.Generated = append(guard.Generated, replicaNames(project, config))
 	}
 
 	for _, config := range project.Services { // at the port of a service that doesn't start, one of the user's servers may listen
@@ -158,6 +160,11 @@ func Guard(project *types.Project, keepsPorts bool) (guard containers.Guard) {
 		}
 	}
 	return guard
+}
+
+// replicaNames matches the names that the containers of a service have in the user's project. docker-compose 1 joins them with underscores.
+func replicaNames(project *types.Project, config types.ServiceConfig) string {
+	return regexp.QuoteMeta(project.Name) + "[-_]" + regexp.QuoteMeta(strings.ToLower(config.Name)) + `[-_]\d+`
 }
 
 // hostNamesOf returns the names that a service gives to itself, and to the services to which it links.

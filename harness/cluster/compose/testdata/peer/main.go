@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command peer is one end of TCP connections for the tests of the tap and the guard. It accepts connections at port 7000. At port 8000, it answers each
-// line with what a call on its current connection has returned. With arguments, it makes these calls and ends.
+// line with what a call on its current connection has returned. With arguments, it makes these calls and ends. It ignores flags, so it
+// can stand in for raftd.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 1 {
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		var p peer
 		for _, order := range os.Args[1:] {
 			fmt.Println(must(p.call(order)))
