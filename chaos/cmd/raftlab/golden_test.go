@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/commands/console"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
@@ -96,7 +97,7 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 	opened := record.Open(dir.Dir()) // the judge and the page share it, as in a live run
 	measured.ReadFiles(opened)
 
-	result := verdict.Judge(t.Context(), measured)
+	result := judge.Run(t.Context(), measured)
 	result.Dir = dir.Dir()
 	result.Opened = opened
 	err = cmp.Or(result.Write(dir), report.WriteOpened(opened))

@@ -5,7 +5,7 @@
 // container needs to start, how its ports answer, whether it restarts, what it logs, and which connections it uses by itself. After each
 // fault, the baseline must come back, and the user's load and invariants must succeed.
 //
-// Package watch looks at the live containers, and returns a Record. Package verdict judges only this record.
+// Package watch looks at the live containers, and returns a Record. The judge evaluates only this record.
 //
 // # What a PASS can miss
 //

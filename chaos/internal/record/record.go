@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
@@ -125,6 +126,9 @@ type Record struct {
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
+
+	injections []fault.Record // see WithFaults
+	inferred   *Record        // see WithoutInferred
 }
 
 // Failures describes what went wrong in the lab. An empty text means that nothing did.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
@@ -79,7 +80,7 @@ func TestARunInVirtualTimeIsJudgedOutsideOfIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	record.Workload = w
-	if again := verdict.Judge(t.Context(), record); !reflect.DeepEqual(again.Checks, result.Checks) || again.Reason != result.Reason {
+	if again := judge.Run(t.Context(), record); !reflect.DeepEqual(again.Checks, result.Checks) || again.Reason != result.Reason {
 		t.Errorf("the run directory contains the whole record, so want the same checks again:\n%+v\ngot\n%+v", result.Checks, again.Checks)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	runjudge "raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -79,7 +80,7 @@ func lagged(t *testing.T, model string, within time.Duration, lags map[string]ti
 		t.Fatal(err)
 	}
 	record, err1 := record.Read(dir.Dir())
-	result, err2 := verdict.JudgeAgain(t.Context(), record, dir.Dir(), judge.Options{})
+	result, err2 := runjudge.Again(t.Context(), record, dir.Dir(), judge.Options{})
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -47,7 +48,7 @@ func TestAContainerThatRemainsAfterTheRunIsAFailure(t *testing.T) {
 		"there is no Leftovers": {closing{}, verdict.Nothing, "not checked: the backend cannot list what it leaves behind"},
 	} {
 		p := assembled(t, Test{Cluster: c.cluster, System: store{}})
-		if got := check(verdict.Judge(t.Context(), record.Record{Closed: p.teardown.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason+got.Looked, c.says) {
+		if got := check(judge.Run(t.Context(), record.Record{Closed: p.teardown.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason+got.Looked, c.says) {
 			t.Errorf("%s: got %+v, want the verdict %s and a reason that contains %q", name, got, c.want, c.says)
 		}
 	}

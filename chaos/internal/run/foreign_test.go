@@ -113,7 +113,7 @@ func (g growing) Start(ctx context.Context, system harness.System, nodes int, ru
 }
 
 // Only n1 can lead, so no node can serve clients while n1 stalls at its limit, or is down. The kernel decides how long each lasts, and
-// so whether the verdict is PASS or UNKNOWN. The tests of package verdict have both cases.
+// so whether the verdict is PASS or UNKNOWN. The tests of the judge have both cases.
 func TestAStoreIsNotBlamedForTheTimeInWhichItsOnlyLeaderLackedMemory(t *testing.T) {
 	t.Parallel()
 	image := buildImage(t, "killed", "/kvd", "")

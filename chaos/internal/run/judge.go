@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
@@ -52,7 +53,7 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 	opened := record.Open(dir)
 	r.record.ReadFiles(opened)
 
-	result := verdict.Judge(ctx, *r.record)
+	result := judge.Run(ctx, *r.record)
 	result.Dir = dir
 	latencies := report.WholeRun(r.record.History.Operations)
 	result.Served.Median = latencies.Median

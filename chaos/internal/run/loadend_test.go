@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -73,7 +74,7 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 			r := new(record.Record)
 			_, err = p.teardown.finish(t.Context(), r, nil)
 			r.ReadFiles(record.Open(p.test.Dir.Dir()))
-			result := verdict.Judge(t.Context(), *r)
+			result := judge.Run(t.Context(), *r)
 			if err != nil || result.Verdict != c.want {
 				t.Errorf("the run returned the verdict %s and the error %v, want %s; reason: %s", result.Verdict, err, c.want, result.Reason)
 			}

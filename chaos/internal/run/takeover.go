@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/judge/coverage"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/run/active"
@@ -164,6 +164,6 @@ func (c *takeover) awaitCoverage(ctx context.Context, f fault.Record, phase stri
 	poll.AtMost(ctx, c.pace.Patience().Leader, func() bool {
 		counts, _ := c.clients.Load.Counts().Phase(phase)
 		overlapped := len(c.faults.Since(f.From, f.Number)) > 0
-		return overlapped || !verdict.Starved(counts.Total.OK, c.observer.Now()-f.InForce, usual)
+		return overlapped || !coverage.Starved(counts.Total.OK, c.observer.Now()-f.InForce, usual)
 	})
 }

@@ -16,7 +16,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
-	"raftlab/chaos/internal/judge/verdict"
+	runjudge "raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -186,7 +186,7 @@ func TestRunAndCheckAgreeForEveryWorkloadAndLevel(t *testing.T) {
 							break // the workload has no levels
 						}
 					} else if lossy {
-						mustAgree(t, verdict.Judge(t.Context(), record), run.Dir, level)
+						mustAgree(t, runjudge.Run(t.Context(), record), run.Dir, level)
 					}
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/commands/saved"
+	runjudge "raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
@@ -85,7 +86,7 @@ func judgedHistory(ctx context.Context, args []string, o judge.Options) (judge.R
 
 // judgedRun repeats all checks of a run: of the history, the faults, and the states and logs of the nodes.
 func judgedRun(ctx context.Context, record record.Record, dir string, o judge.Options) (judgement, error) {
-	run, err := verdict.JudgeAgain(ctx, record, dir, o)
+	run, err := runjudge.Again(ctx, record, dir, o)
 	if err != nil {
 		return judgement{}, exit.Usage("check: %w", err)
 	}

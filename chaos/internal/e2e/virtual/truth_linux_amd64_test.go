@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
@@ -84,7 +85,7 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 	if err != nil || record.Healed == nil {
 		t.Fatalf("the run is not complete (%v)", err)
 	}
-	result := verdict.Judge(t.Context(), record)
+	result := judge.Run(t.Context(), record)
 	seen[string(result.Verdict)]++
 
 	judged := record.Ends.Judge()

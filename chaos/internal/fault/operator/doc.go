@@ -1,6 +1,6 @@
 // Package operator sends the commands of an administrator, for scheduled faults and for the steps of chains.
 //
-// A command is an operation: the Log has its call, its answer and what the lab saw of its effect, and package verdict judges this record.
+// A command is an operation: the Log has its call, its answer and what the lab saw of its effect, and the judge evaluates this record.
 // Commands may overlap, and their outcome may stay unknown.
 //
 // Send tries once, and Try also looks for the effect of a transfer or a snapshot. Insist and Complete repeat a command as a competent
@@ -11,7 +11,7 @@
 // If a removed node exits, the lab restarts it. An added node that already follows the leader has the bound of convergence to become a
 // voter. A transfer or a snapshot that is acknowledged but has no effect does not verify its fault.
 //
-// Some correct stores do the following things by design, so package verdict only warns of them:
+// Some correct stores do the following things by design, so the judge only warns of them:
 //
 //   - The store acknowledges a snapshot, and takes none.
 //   - A learner becomes a voter without the command add.

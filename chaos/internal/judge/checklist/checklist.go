@@ -46,24 +46,30 @@ const (
 	Testing  = "testing"
 )
 
-// Failure is a column in the table of excuses of package verdict.
+// Failure is a kind of violation, and a column in the table of package expected.
 type Failure int
 
 const (
-	Wrong     Failure = iota // clients or nodes show a violation, such as a stale read or a panic
-	Waits                    // a connected majority made no progress for too long
-	Terms                    // too many new terms during a fault that needs no election
-	Converges                // the healed nodes do not have the same state in time
-	Finals                   // a final operation does not succeed in time
-	Remains                  // a node ended by itself, or something remains after the end of the run
-	FailureCount
+	Wrong           Failure = iota // clients or nodes show a violation, such as a stale read or a panic
+	Waits                          // a connected majority made no progress for too long
+	Terms                          // too many new terms during a fault that needs no election
+	Converges                      // the healed nodes do not have the same state in time
+	Finals                         // a final operation does not succeed in time
+	Remains                        // a node ended by itself, or something remains after the end of the run
+	Lag                            // a wait for one member
+	Logged                         // a report of a bug in a log
+	BrokenRule                     // a status that breaks a monitoring.Rule
+	LostChange                     // an answer about the members that contradicts a command
+	RefusedTransfer                // a transfer that has stopped working
+	Failed                         // any check that has failed in the end
+	Certain                        // nothing can explain it
 )
 
 // Check is a row of the table.
 type Check struct {
 	Name     string
 	Class    string
-	Excuse   Failure         // decides which causes can excuse a FAIL
+	Excuse   Failure         // decides which causes can explain a FAIL of the whole check
 	Symptom  anomaly.Symptom // empty if package diagnosis has none for it
 	Headline string          // of a report, unless the diagnosis has a title
 	FailsIf  string          // its row in the manual

@@ -21,12 +21,13 @@ const (
 	Testing Class = checklist.Testing
 )
 
-func classOf(check string) Class { return Class(checklist.Named(check).Class) }
+// ClassOf returns the class that the checklist gives a check.
+func ClassOf(check string) Class { return Class(checklist.Named(check).Class) }
 
 // Is reports whether the check has one of the classes.
 func (c Check) Is(wanted ...Class) bool {
 	for _, class := range wanted {
-		if class == cmp.Or(c.Class, classOf(c.Name)) {
+		if class == cmp.Or(c.Class, ClassOf(c.Name)) {
 			return true
 		}
 	}
@@ -35,5 +36,5 @@ func (c Check) Is(wanted ...Class) bool {
 
 // WhyUnchecked returns why a check with the verdict Nothing does not apply.
 func (c Check) WhyUnchecked() string {
-	return strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), notChecked(""))
+	return strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), NotChecked)
 }

@@ -20,7 +20,7 @@ func TestAResultIsReadAsItWasWritten(t *testing.T) {
 	written := Result{
 		Summary: record.Summary{Verdict: Fail, Backend: "kubernetes"}, Dir: dir.Dir(), Checks: []Check{{Name: "log order", Verdict: Fail}},
 		Observed: monitoring.Observed{Samples: 7}, Linearizable: linearizability.Report{Verdict: Pass},
-		LogOrder: linearizability.CheckLogOrder(append(claims(5), claims(5)...), nil),
+		LogOrder: linearizability.CheckLogOrder(make([]linearizability.Operation, 2), nil),
 	}
 	if err := written.Write(dir); err != nil {
 		t.Fatal(err)

@@ -10,10 +10,21 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/inferred"
 	"raftlab/internal/sets"
 )
+
+// Conclude sets the fields that follow from the verdict and the checks. `intact` says whether the run has shown that no data was lost.
+func (r *Result) Conclude(intact bool) {
+	r.Failure = failure(r.Checks)
+	r.Reason = r.reason(intact)
+	r.ExitCode = ExitCode(r.Verdict)
+	if r.Interrupted && r.Verdict != Fail {
+		r.ExitCode = ExitInterrupted
+	}
+}
 
 // failure returns "safety" if the system broke a guarantee about data, or "liveness" if clients only waited too long.
 func failure(checks []Check) (kind string) {
@@ -32,7 +43,7 @@ func failure(checks []Check) (kind string) {
 // onlyStalled reports whether the only failure of the run is that a cluster made no progress in time.
 func (r Result) onlyStalled() bool {
 	ofCluster := func(c Check) bool {
-		return c.Verdict == Fail && classOf(c.Name) != Safety && c.Name != checklist.Commands
+		return c.Verdict == Fail && ClassOf(c.Name) != Safety && c.Name != checklist.Commands
 	}
 	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
@@ -113,7 +124,7 @@ func (r Result) unshown() (sentences []string) {
 	if r.Observed.Inferred {
 		sentences = append(sentences, inferred.Caveat)
 	}
-	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
+	if slices.ContainsFunc(r.Faults, record.AimedAtUnknownLeader) {
 		sentences = append(sentences, "the leader was unknown, so the faults that target it hit each node in turn")
 	}
 	if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
@@ -293,4 +304,21 @@ func LeaderBefore(f fault.Record) string {
 		return ""
 	}
 	return fmt.Sprintf(" (leader %s, term %d)", f.Leader, f.Term)
+}
+
+// excusesShown keeps the verdict on the screen.
+const excusesShown = 4
+
+// excuseLines has the excuses that neither a warning nor the reason of the verdict tells.
+func (s Result) excuseLines() (lines []string) {
+	untold := slices.DeleteFunc(slices.Clone(s.Excuses), func(e record.Excuse) bool {
+		return e.Warning != "" || e.Verdict != Pass && e.Verdict == s.Verdict
+	})
+	for _, e := range untold[:min(len(untold), excusesShown)] {
+		lines = append(lines, e.Label()+": "+e.String())
+	}
+	if len(untold) > excusesShown {
+		lines = append(lines, fmt.Sprintf("note    the report lists %d more", len(untold)-excusesShown))
+	}
+	return lines
 }

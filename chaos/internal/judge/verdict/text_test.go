@@ -4,10 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record"
-	"raftlab/harness/workload"
-	"raftlab/linearizability"
 )
 
 func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
@@ -17,44 +16,6 @@ func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 		if strings.Contains(r.reason(false), limit) || !strings.Contains(r.Text(), "\nnot covered: "+limit+"\n") {
 			t.Errorf("%s: want the limit on a line of its own, and not in %q:\n%s", v, r.reason(false), r.Text())
 		}
-	}
-}
-
-func TestOnlySuccessfulFinalReadsProveAFaultAndThatNoDataWasLost(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(*record.Record)
-		proven Verdict
-		intact bool
-	}{
-		"they succeed":            {func(*record.Record) {}, Pass, true},
-		"they are late":           {failures[checklist.Finals].plant, Unknown, false},
-		"they end with an error":  {func(r *record.Record) { r.Final.Error = "too long" }, Unknown, false},
-		"the workload has none":   {func(r *record.Record) { r.Final.OK = 0 }, Pass, false},
-		"a checker has no result": {func(r *record.Record) { r.Workload.Checkers = []workload.Checker{{Name: "panics"}} }, Pass, false},
-		"the fault has no target": {func(r *record.Record) { r.Faults[0].Nodes = nil }, Unknown, true},
-	} {
-		record := correct(t)
-		record.Final.OK = 10
-		failures[checklist.Converges].plant(&record)
-		c.change(&record)
-		r := Judge(t.Context(), record)
-		if r.Verdict != Fail || verdictOf(r, "every fault proven").Verdict != c.proven || strings.Contains(r.Reason, "no data was lost") != c.intact {
-			t.Errorf("%s: got %s, %q and %+v; want the proof %s, and a claim about data: %v",
-				name, r.Verdict, r.Reason, verdictOf(r, "every fault proven"), c.proven, c.intact)
-		}
-	}
-}
-
-func TestAWaitThatIsTooLongNamesTheMostFrequentError(t *testing.T) {
-	record := correct(t)
-	failures[checklist.Waits].plant(&record)
-	for i, op := range record.History.Operations {
-		if op.Outcome != linearizability.OK {
-			record.History.Operations[i].Error = "the pool is empty"
-		}
-	}
-	if c := verdictOf(Judge(t.Context(), record), checklist.Availability); c.Verdict != Fail || !strings.Contains(c.Reason, "the pool is empty") {
-		t.Errorf("got %+v, want FAIL with the error of the clients", c)
 	}
 }
 
@@ -69,6 +30,28 @@ func TestARunSaysWhatHeldInItsHistory(t *testing.T) {
 		got := strings.Join(r.Lines(), "\n")
 		if !strings.Contains(got, "\n"+want+"\n") || strings.Count(got, "history") != 1 {
 			t.Errorf("want the line %q in\n%s", want, got)
+		}
+	}
+}
+
+func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
+	r := Result{}
+	r.Verdict = Pass
+	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}}}
+	if want := "the leader was unknown"; !strings.Contains(r.Text(), want) {
+		t.Errorf("the lab did not know the target of a fault at the leader, but the summary is %q; want %q", r.Text(), want)
+	}
+	r.Faults[0].Leader, r.Faults[0].Evidence.Outcome = "n1", fault.Verified
+	if want := "no violation found in 0 operations and 1 fault"; r.reason(false) != want || len(r.Caveats()) > 0 {
+		t.Errorf("the leader was known, and the reason is %q; want %q", r.reason(false), want)
+	}
+}
+
+func TestTheSummarySaysWhetherTheWorkloadIsEmulated(t *testing.T) {
+	for _, emulated := range []bool{false, true} {
+		text := Result{Emulated: emulated}.Text()
+		if strings.Contains(text, Emulation) != emulated {
+			t.Errorf("emulated is %v, and the summary:\n%s", emulated, text)
 		}
 	}
 }

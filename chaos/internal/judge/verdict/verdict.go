@@ -1,19 +1,19 @@
-// Package verdict decides from the record of a run whether the tested system kept its guarantees.
+// Package verdict holds the result of a judged run: its verdict, the result of each check, and its violations.
 //
-//	record, err := record.Read("runs/latest")
-//	result := verdict.Judge(ctx, record)
+//	result, err := verdict.ReadResult("runs/latest")
+//	for _, v := range result.Violations() {
+//		fmt.Println(v.Check.Name, v.Kind, v.Moment.At)
+//	}
 //
-// Judge needs only the record: no cluster, no fault in force, and no clock that agrees with the one of the run. `raftlab run`, a test in
-// virtual time and `raftlab check` therefore judge a run in the same way, and a run can be judged again at any time.
+// Package judge produces a [Result], and a run directory stores it as run.json and check.json. This package decides nothing about a run.
+// It only orders and words what the checks have found, in the same way for a live run and a stored one. The reason of the verdict, the
+// sequence of events and the identity of a finding all follow the order of [Result.Violations].
 //
-// Each check reports all that it sees. The table of excuses in excuses.go then says whether the lab or a fault may have caused a
-// failure, and Summary.Excuses records each such decision. The record.Timeline says which nodes were down, cut off or slow, and when.
-// Result.Violations lists what has failed in the end.
+// Start with result.go. text.go has the lines for a terminal.
 package verdict
 
 import (
-	"fmt"
-
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record"
 	"raftlab/linearizability"
 )
@@ -46,34 +46,21 @@ type Check struct {
 	Excused bool `json:"excused,omitempty"`
 	// Late says what has taken too long, if an overload of the machine is the excuse.
 	Late string `json:"late,omitempty"`
-
-	sawNothing bool // see passing
 }
 
-// passing returns a check that has found no violation so far. `examined` counts what could have shown one, such as replies or commands.
-// If there was none, the check cannot end as PASS.
-func passing(examined int, looked string) Check {
-	return Check{Verdict: Pass, Looked: looked, sawNothing: examined == 0}
-}
+// The names of the checks that have further evidence in a Result.
+const (
+	AssertionsCheck   = checklist.Assertions   // Violated
+	HealedCheck       = checklist.Healed       // Exits
+	PanicsCheck       = checklist.Panics       // Bugs
+	ServerErrorsCheck = checklist.ServerErrors // ServerErrors
+)
 
-// markUncovered gives each check that has passed without examining anything the verdict Nothing.
-func markUncovered(checks []Check) {
-	for i := range checks {
-		c := &checks[i]
-		if c.Verdict == Pass && c.sawNothing {
-			c.Verdict = Nothing
-			c.Looked = notChecked("it saw " + c.Looked)
-		}
-		c.sawNothing = false // a result that is read from its files is then equal
-	}
-}
+// CopiesCheck is the name of the check that compares the own copies of the replicas. If its verdict is Nothing, nothing has compared them.
+const CopiesCheck = checklist.Copies
 
-// with returns the check with another verdict.
-func (c Check) with(v Verdict, reason string) Check {
-	c.Verdict = v
-	c.Reason = reason
-	return c
-}
+// NotChecked begins Check.Looked of a check that does not apply.
+const NotChecked = "not checked: "
 
 // Worst returns the worst verdict. Fail is the worst, then Unknown, Environment and Pass. The verdict Nothing does not count. If
 // no verdict counts, the result is Unknown.
@@ -110,16 +97,4 @@ func ExitCode(v Verdict) int {
 		return code
 	}
 	return ExitUnknown
-}
-
-// guarded runs a check. If the check panics, the verdict is Unknown.
-func guarded(name string, check func() Check) (c Check) {
-	defer func() {
-		if p := recover(); p != nil {
-			c = Check{Name: name, Verdict: Unknown, Reason: fmt.Sprintf("the checker panicked: %v", p)}
-		}
-	}()
-	c = check()
-	c.Name = name
-	return c
 }

@@ -1,10 +1,10 @@
 package verdict
 
 import (
-	"strings"
 	"testing"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
 )
 
 func TestTheWorstVerdictWinsInTheOrderFailUnknownEnvironmentPass(t *testing.T) {
@@ -34,15 +34,6 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestAPanicInACheckerMakesItsResultUnknown(t *testing.T) {
-	c := guarded("porcupine", func() Check {
-		panic("a bug in the checker")
-	})
-	if c.Verdict != Unknown || c.Name != "porcupine" || !strings.Contains(c.Reason, "panicked") {
-		t.Errorf("the checker panicked, so want UNKNOWN, got %+v", c)
-	}
-}
-
 func TestThousandsAreSeparatedByCommas(t *testing.T) {
 	for n, want := range map[int]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567", -1000: "-1,000", -100: "-100"} {
 		if got := humanize.Thousands(n); got != want {
@@ -57,6 +48,28 @@ func TestCountUsesTheRightPluralForm(t *testing.T) {
 	} {
 		if got != want {
 			t.Errorf("Count returned %q, want %q", got, want)
+		}
+	}
+}
+func TestChecksThatDoNotApplyAreIgnored(t *testing.T) {
+	for _, v := range []Verdict{Pass, Environment, Unknown, Fail} {
+		if Worst(Nothing, v) != v || Worst(v, Nothing) != v {
+			t.Errorf("Worst must ignore the verdict NOTHING, but for %s and NOTHING it returned %s", v, Worst(Nothing, v))
+		}
+	}
+	if v := Worst(Nothing, Nothing); v != Unknown {
+		t.Errorf("Worst(NOTHING, NOTHING) returned %s, want UNKNOWN", v)
+	}
+}
+
+func TestEachFailureIsClassifiedAsSafetyOrLiveness(t *testing.T) {
+	for want, checks := range map[string][]Check{
+		"":         {{Name: "linearizable", Verdict: Pass}, {Name: "x", Verdict: Unknown}},
+		"liveness": {{Name: checklist.Availability, Verdict: Fail}, {Name: checklist.Converged, Verdict: Fail}, {Name: "linearizable", Verdict: Pass}},
+		"safety":   {{Name: "linearizable", Verdict: Fail}, {Name: checklist.Availability, Verdict: Fail}},
+	} {
+		if got := failure(checks); got != want {
+			t.Errorf("for the checks %v, failure returned %q, want %q", checks, got, want)
 		}
 	}
 }

@@ -31,6 +31,35 @@ type Violation struct {
 	Uncounted time.Duration
 }
 
+// Moment says from when on the record of a run proves a violation. A check has one for each kind of violation that it tells apart. A long
+// wait has none.
+type Moment struct {
+	Check string        `json:"check"`
+	Kind  string        `json:"kind,omitempty"` // a pattern such as missed-event; empty for the check as a whole
+	At    time.Duration `json:"at_ns"`
+	Key   string        `json:"key,omitempty"`
+	Node  string        `json:"node,omitempty"` // whose log has Line
+	Line  string        `json:"line,omitempty"` // that reports a bug; empty for the other checks
+	// Explanation has the operations that show the violation, if clients have seen it.
+	linearizability.Explanation
+}
+
+// LoggedBy returns the moment of a report in a log, without its time.
+func LoggedBy(node, line string) Moment {
+	return Moment{Check: PanicsCheck, Node: node, Line: line, Explanation: linearizability.Explanation{Sentence: node + ": " + line}}
+}
+
+// Bug is the first report of its kind in the logs, such as a panic or a data race.
+type Bug struct {
+	Kind     string `json:"kind"`
+	Function string `json:"function,omitempty"`
+	Node     string `json:"node"`
+	Line     string `json:"line"`
+}
+
+// IsLike reports whether two reports are of one kind.
+func (b Bug) IsLike(other Bug) bool { return b.Kind == other.Kind && b.Function == other.Function }
+
 // LinearizableCheck is the name of the check whose violations package anomaly tells apart.
 const LinearizableCheck = "linearizable"
 
@@ -207,7 +236,7 @@ func kindsOfExits(whole Violation, exits []logs.Exit) (kinds []Violation) {
 // kindsOfBugs returns violations without times, because the check has a moment only for its first report.
 func kindsOfBugs(c Check, bugs []Bug) (kinds []Violation) {
 	for _, b := range bugs {
-		v := Violation{Check: c, Kind: humanize.Printable(b.Kind), Function: humanize.Printable(b.Function), Moment: loggedBy(b.Node, b.Line)}
+		v := Violation{Check: c, Kind: humanize.Printable(b.Kind), Function: humanize.Printable(b.Function), Moment: LoggedBy(b.Node, b.Line)}
 		v.Reason = humanize.Printable(c.Name + ": " + v.Moment.Sentence)
 		kinds = append(kinds, v)
 	}

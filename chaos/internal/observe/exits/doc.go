@@ -2,7 +2,7 @@
 //
 // The backend reports the exits, whoever starts the node again. Each fault notes what it gives a node as a reason to end: a Cause. Both
 // go into the Record of the run, and Record.Judge is the only function that compares them. The run asks it whether to start a dead node
-// again, and package verdict asks it for failures and warnings.
+// again, and the judge asks it for failures and warnings.
 //
 // # The causes
 //

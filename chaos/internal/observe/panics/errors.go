@@ -9,7 +9,7 @@ import (
 )
 
 // This file says what an error is about. It knows whole words, and the names of types, whose parts begin with capitals. So "electionTimeout"
-// and "baseOffset" are about nothing. Words only explain: package verdict needs a fault to excuse a report.
+// and "baseOffset" are about nothing. Words only explain: the judge needs a fault to excuse a report.
 
 // words matches whole words in any case. An underscore parts two words.
 func words(alternatives string) string {

@@ -2,7 +2,7 @@
 // have ended a thread. The check of the logs, the reason of a dead node and the stories all read it.
 //
 // A panic fails a run wherever it occurs: at the first start, even if the cluster then never forms, after a removal, with damaged files, or
-// in a service beside the nodes. Package verdict excuses only the errors that the lab has caused: a panic that quotes an error which it has
+// in a service beside the nodes. The judge excuses only the errors that the lab has caused: a panic that quotes an error which it has
 // injected into the disk of that node, and a thread that ends with a lost connection after a fault.
 package panics
 

@@ -2,6 +2,7 @@
 package flat
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -73,4 +74,25 @@ func PlannedKinds(f fault.Fault) (kinds []string) {
 		}
 	}
 	return kinds
+}
+
+// After begins the sentence about a trouble. Of many faults it gives only the numbers, so that a short line keeps the trouble.
+func After(faults []fault.Record) string {
+	const namedMax = 4
+	var names []string
+	for _, f := range faults {
+		name := fmt.Sprintf("#%d", f.Number)
+		if len(faults) <= namedMax {
+			name += " (" + Name(f) + ")"
+		}
+		names = append(names, name)
+	}
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return "after fault " + names[0] + ", "
+	}
+	last := len(names) - 1
+	return "after faults " + humanize.List(names[:last]) + " and " + names[last] + ", "
 }

@@ -1,7 +1,8 @@
 // Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
 // has a leader, acknowledges writes, answers reads, and each connected member advances.
 //
-// Package pending says what a cluster still owes. Package verdict applies the rule to these waits, and package diagnosis explains a Stall.
+// Package pending says what a cluster still owes. Package duty says when the rule applies, package progress checks it, and package
+// diagnosis explains a Stall.
 //
 // harness/docs/reference/checks.md has the bounds and the promises.
 //

@@ -99,3 +99,29 @@ func Quote(line string) string {
 	line = leadingTime.ReplaceAllString(strings.TrimSpace(mask.Plain(line)), "")
 	return humanize.Printable(humanize.Shorten(strings.ToValidUTF8(line, "\uFFFD"), fault.QuotedMax))
 }
+
+// A harmless panic at each start must not hide another one, so the reports of bugs in a log have kinds. A kind is the first words of a
+// report, without the times, numbers and addresses that differ between two runs. If the report has a stack, the kind has the
+// function too.
+const (
+	kindWordsMax = 8
+	KindsMax     = 8 // of one log, because a message can contain a word that changes
+)
+
+var (
+	plainWord = regexp.MustCompile(`\b[A-Za-z]+\b`)
+	// rustPlace matches what precedes the message of a panic in Rust. A long path must not use up the words of its kind.
+	rustPlace = regexp.MustCompile(`^panicked at \S+:\d+:`)
+)
+
+// KindOf returns the kind of a report of a bug.
+func KindOf(message string) string {
+	place := rustPlace.FindString(message)
+	words := append(plainWord.FindAllString(place, -1), plainWord.FindAllString(message[len(place):], kindWordsMax)...)
+	return strings.Join(words, " ")
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// WithoutDigits is equal for two lines that differ only in their numbers.
+func WithoutDigits(line string) string { return digits.ReplaceAllString(line, "") }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
@@ -25,7 +26,7 @@ func (w *Watcher) FailedCheck(ctx context.Context) string {
 	defer cancel()
 
 	r, isHealed := w.recordSoFar(ctx)
-	result := verdict.Judge(ctx, r)
+	result := judge.Run(ctx, r)
 
 	// Only the heal of a fault tells whether it has allowed a node to exit, to panic or to forget. No fault affects these checks.
 	despiteFaults := []string{string(monitoring.OneLeaderPerTerm), string(monitoring.EqualStateHash), checklist.ServerErrors}

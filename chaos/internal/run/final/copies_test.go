@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -60,7 +61,7 @@ func TestOnlyACopyThatStaysDifferentFails(t *testing.T) {
 				}
 				return holding("new")
 			}}
-			result := verdict.Judge(t.Context(), record.Record{Copies: r.compareCopies(t.Context(), []string{"k1"})})
+			result := judge.Run(t.Context(), record.Record{Copies: r.compareCopies(t.Context(), []string{"k1"})})
 			var got verdict.Check
 			for _, check := range result.Checks {
 				if check.Name == verdict.CopiesCheck {
@@ -89,7 +90,7 @@ func TestCopiesWithoutAnyValueDoNotPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := reading(t, "n1", "n2", "n3")
 		r.Observer.System = blind{}
-		result := verdict.Judge(t.Context(), record.Record{Copies: r.compareCopies(t.Context(), []string{"k1"})})
+		result := judge.Run(t.Context(), record.Record{Copies: r.compareCopies(t.Context(), []string{"k1"})})
 		if got := check(result, verdict.CopiesCheck); got.Verdict != verdict.Nothing || !strings.Contains(got.Looked, "no value") {
 			t.Errorf("got %+v, want a check that says that it has compared nothing", got)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run/clients"
@@ -74,7 +75,7 @@ func (s replicated) Dial(node string, _ func(context.Context) (string, error)) (
 
 // finalReads returns the result of the check "final reads".
 func finalReads(f *record.FinalReads, _ *record.Copies) verdict.Check {
-	return check(verdict.Judge(context.Background(), record.Record{Final: f}), "final reads")
+	return check(judge.Run(context.Background(), record.Record{Final: f}), "final reads")
 }
 
 // readAllAfter runs clients for a warm-up of 2 s, and then the final reads. `serves(node, since)` returns true if the node executes an

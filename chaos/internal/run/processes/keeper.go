@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/judge/crashes"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run/active"
@@ -91,7 +91,7 @@ func (k *Keeper) HiddenRestarts(i *fault.Injection) (reasons []string) {
 		byOtherFault := k.faults.Any(func(o fault.Record) bool {
 			return o.Number != i.Number && o.Fault.MayRestart() && slices.Contains(o.Nodes, node)
 		})
-		_, reason := verdict.Survived(record.Survivor{Node: node, Process: before, Started: k.lastStart(node)})
+		_, reason := crashes.Survived(record.Survivor{Node: node, Process: before, Started: k.lastStart(node)})
 		if before.State == harness.Running && !byOtherFault && reason != "" {
 			reasons = append(reasons, reason)
 		}

@@ -1,0 +1,158 @@
+// Package check defines what a check is: a function from a record to a [Report] of its violations.
+//
+//	func LeftBehind(rec *record.Record) check.Report {
+//		c := check.Passing(rec.Closed.Nodes, "leftover containers")
+//		if len(rec.Closed.Left) > 0 {
+//			return c.Fails("left behind: " + strings.Join(rec.Closed.Left, ", "))
+//		}
+//		return c
+//	}
+//
+// A check changes nothing, reads no file and no clock, and reports all that it sees. It never asks whether the lab or a fault has caused
+// a failure: the judge looks up each violation in the table of package expected.
+//
+// Most checks fail as a whole, as above, and the failed report is their one violation. A check that finds many, such as each long wait,
+// lists them in Report.Violations, and concludes from the table's rulings on them.
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
+	"raftlab/internal/harness/control"
+)
+
+// Func is a check.
+type Func func(*record.Record) Report
+
+// Report is what a check has found.
+type Report struct {
+	verdict.Check
+	IsAbsent   bool // the run has no such check
+	SawNothing bool // the check has examined nothing that could have shown a violation, so it cannot pass
+
+	// Kind and During describe a failure of the check as a whole. They default to the check's row in the checklist, and to the whole run.
+	Kind   checklist.Failure
+	During control.Interval
+	// IsOnlyLate means that a check of safety has only found something that took too long.
+	IsOnlyLate bool
+	// IsPlainExit means that it has only found an exit without a report of a bug.
+	IsPlainExit bool
+
+	// Violations are ruled on one by one, with UntilFailure only until the first that fails. Conclude then returns the report that replaces
+	// this one. It also gets all that the run has tolerated so far.
+	Violations   []Violation
+	UntilFailure bool
+	Conclude     func(rulings []Ruling, tolerated []record.Excuse) Report
+
+	Moments    []verdict.Moment // each kind of violation with its time and its guilty operations
+	Warnings   []Warning
+	Undeclared []declare.Missing     // the fields of x-raftlab without which the check cannot pass
+	Attach     func(*verdict.Result) // stores further evidence for check.json; may be nil
+}
+
+// Violation is something that fails a check, unless the table expects it.
+type Violation struct {
+	control.Interval // intervals.Always if it has no time
+	Kind             checklist.Failure
+	Check, Node      string
+	Quote            string
+	OwnFault         int // the number of a fault that explains nothing here, or zero
+	Evidence         any // its type follows from Kind
+}
+
+// Ruling is what the table has made of a violation, or of a part of a wait.
+type Ruling struct {
+	Violation
+	Verdict verdict.Verdict
+	Cause   string                     // empty if no rule applies
+	Reword  func(failed Report) Report // explains the cause; nil if there is none
+}
+
+// On returns a failed report as the ruling leaves it. The table does not see it again.
+func (r Ruling) On(failed Report) Report {
+	failed.Kind = checklist.Certain
+	if r.Reword == nil {
+		return failed
+	}
+	failed.Verdict = r.Verdict
+	return r.Reword(failed)
+}
+
+// FirstFailure returns the first violation that the table has not tolerated.
+func FirstFailure(rulings []Ruling) (v Violation, found bool) {
+	i := slices.IndexFunc(rulings, func(r Ruling) bool { return r.Verdict == verdict.Fail })
+	if i < 0 {
+		return v, false
+	}
+	return rulings[i].Violation, true
+}
+
+// Warning is a weakness that does not change the verdict. If it has a Kind, a run shows one for each kind and variant, and a hunt one
+// for each kind.
+type Warning struct{ Text, Kind, Variant string }
+
+// Run runs a check under its name. If the check panics, its verdict is UNKNOWN.
+func Run(name string, check func() Report) (r Report) {
+	defer func() {
+		if p := recover(); p != nil {
+			r = Report{}.Inconclusive(fmt.Sprintf("the checker panicked: %v", p))
+		}
+		r.Name = name
+	}()
+	return check()
+}
+
+// Absent is the report of a check that the run does not list.
+var Absent = Report{IsAbsent: true}
+
+// Passing returns a report without a violation. `examined` counts what could have shown one, such as replies or commands.
+func Passing(examined int, looked string) Report {
+	return Report{Verdict: verdict.Pass, Looked: looked, SawNothing: examined == 0}
+}
+
+// NotCovered returns the report of a check that does not apply.
+func NotCovered(why string) Report { return Report{}.Uncovered(why) }
+
+// Uncovered returns the report with the verdict that the check does not apply.
+func (r Report) Uncovered(why string) Report {
+	r.Verdict = verdict.Nothing
+	r.Looked = verdict.NotChecked + why
+	return r
+}
+
+// Fails returns the report with the verdict FAIL.
+func (r Report) Fails(reason string) Report { return r.with(verdict.Fail, reason) }
+
+// Inconclusive returns the report with the verdict UNKNOWN.
+func (r Report) Inconclusive(reason string) Report { return r.with(verdict.Unknown, reason) }
+
+func (r Report) with(v verdict.Verdict, reason string) Report {
+	r.Verdict = v
+	r.Reason = reason
+	return r
+}
+
+// Lacks notes a field of x-raftlab that would accept what the store has done, so that a hunt can join those of all its runs.
+func (r *Report) Lacks(field declare.Missing) { r.Undeclared = declare.Join(r.Undeclared, field) }
+
+// Ask is like Lacks for a time limit, and returns the reason that asks for it. On an overloaded machine, the time says nothing about the
+// store, so a hunt does not get it.
+func (r *Report) Ask(rec *record.Record, field declare.Missing) string {
+	if rec.Overload.IsZero() {
+		r.Lacks(field)
+	}
+	return field.Why + ToAccept("this is normal", field.Line())
+}
+
+// ToAccept ends the reason of a check with the line that accepts it.
+func ToAccept(condition, line string) string {
+	return "; if " + condition + ", add this to x-raftlab: " + line
+}
+
+// AutopilotLine declares that a store changes its members or its leader by itself.
+const AutopilotLine = `autopilot: "true"`

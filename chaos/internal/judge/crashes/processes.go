@@ -1,0 +1,135 @@
+package crashes
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/check"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
+	"raftlab/chaos/internal/record/intervals"
+	"raftlab/internal/sets"
+)
+
+// This file has the small checks of processes: assertions, endless loops, the client program, other services, and leftovers.
+
+// Assertions fails if a node has violated an assertion of the Antithesis SDK.
+func Assertions(rec *record.Record) check.Report {
+	found := rec.Asserted
+	if found.Messages == 0 {
+		return check.Absent
+	}
+
+	c := check.Passing(found.Messages, humanize.Count(found.Messages, "assertion")+" in the nodes")
+	c.Attach = func(r *verdict.Result) { r.Violated = found.Violations }
+	if found.Violated != "" {
+		c = c.Fails(found.Violated)
+	}
+	if len(found.Unreached) > 0 {
+		c.Looked += "; never reached in any run: " + strings.Join(found.Unreached, ", ")
+	}
+	return c
+}
+
+// Loops is UNKNOWN if a busy loop has ended a run in virtual time.
+func Loops(rec *record.Record) check.Report {
+	if rec.Halt == nil || !rec.Halt.Endless {
+		return check.Absent
+	}
+	const advice = "; virtual time cannot tell an endless loop from a busy-wait for another goroutine, " +
+		"so make the loop block or sleep, or use another backend"
+	return check.Report{Looked: "the CPU time of each node between two waits"}.Inconclusive(rec.Halt.Loop + advice)
+}
+
+// Client is UNKNOWN if the client program has exited, unless that has stopped the load.
+func Client(rec *record.Record) check.Report {
+	if rec.ClientEnds == "" || rec.Failed.Load != "" {
+		return check.Absent
+	}
+	reason := "the client exited unexpectedly, so wrong replies may have been recorded as unknown: " + rec.ClientEnds + "; see client.log"
+	return check.Report{Looked: "the client processes"}.Inconclusive(reason)
+}
+
+// ServiceExits is UNKNOWN if a service has exited, because only the user can declare whether that is intended.
+func ServiceExits(rec *record.Record) check.Report {
+	undeclared := undeclaredExits(rec)
+	if len(undeclared) == 0 {
+		return check.Absent
+	}
+
+	var reasons, patterns, lastLines []string
+	for _, e := range undeclared {
+		if !slices.Contains(patterns, e.Pattern()) {
+			patterns = append(patterns, e.Pattern())
+			reasons = append(reasons, e.String())
+			lastLines = append(lastLines, e.LastLines()...)
+		}
+	}
+
+	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(exits.Patterns(rec.Ends.Deliberate), patterns...)}
+	c := check.Report{Looked: humanize.Count(len(undeclared), "exit"), Attach: func(r *verdict.Result) { r.LastLines = lastLines }}
+	c.Lacks(missing)
+	return c.Inconclusive(missing.Why + check.ToAccept("this is intended", missing.Line()))
+}
+
+// undeclaredExits leaves out a service whose exits have failed its own check, because a known finding must be able to accept them.
+func undeclaredExits(rec *record.Record) []exits.OfService {
+	var troubles []application.Trouble
+	end := intervals.Always.To
+	if rec.Halt != nil {
+		end = rec.Halt.At
+	}
+	if a := rec.Application; a != nil {
+		troubles = a.Troubles()
+		if rec.Interrupted { // the wait for the latest recovery may be about to find such a failure
+			end = min(end, a.LastRecovered())
+		}
+	}
+
+	return sets.Filter(rec.Ends.Undeclared(), func(e exits.OfService) bool {
+		hasFailed := func(t application.Trouble) bool { return t.Container == e.Node && t.HasExited() }
+		return e.At < end && !slices.ContainsFunc(troubles, hasFailed)
+	})
+}
+
+// LeftBehind fails if processes or containers remain after the run.
+func LeftBehind(rec *record.Record) check.Report {
+	e := rec.Closed
+	if e == nil {
+		return check.Absent
+	}
+	if e.Unlisted {
+		return check.NotCovered("the backend cannot list what it leaves behind (control.Sweeper)")
+	}
+	c := check.Report{Verdict: verdict.Pass, Looked: "leftover processes and containers of " + humanize.Count(e.Nodes, "node")}
+	if e.Nodes == 0 {
+		c.Looked = "leftover containers"
+	}
+	if e.Error != "" {
+		c = c.Inconclusive(e.Error)
+	} else if len(e.Left) > 0 {
+		c = c.Fails("left behind: " + strings.Join(e.Left, ", "))
+	}
+	return c
+}
+
+// LacksNodes reports whether a check says nothing about the system, because the lab has killed the nodes to end the run.
+// A wrong answer stays wrong.
+func LacksNodes(rec *record.Record, c check.Report) bool {
+	switch {
+	case rec.Halt == nil:
+		return false
+	case rec.Halt.Endless && c.Verdict == verdict.Unknown && !c.Excused: // the loop is the reason why they are
+		return c.Name != checklist.Loops
+	case c.Name == checklist.Availability: // its waits end at the halt
+		return c.Verdict != verdict.Fail
+	case c.Name == checklist.Healed:
+		return len(crashes(rec)) == 0
+	}
+	return !c.Is(verdict.Safety) || slices.Contains([]string{checklist.Copies, checklist.Load}, c.Name)
+}

@@ -1,0 +1,126 @@
+package progress
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/check"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/duty"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/intervals"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/history/frequent"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// This file finds a function that has worked, and then dies at one node or at all. The rule of progress misses it, because it accepts any
+// read and write at any node.
+
+// Functions returns a failed check for each such function.
+func (ws *Waits) Functions() (reports []check.Report) {
+	calmTimes := ws.model.Owed(duty.Functions)
+
+	var dead []linearizability.Kind
+	report := func(tries duty.Load, where string, bound time.Duration) {
+		function := tries[0].Kind
+		if slices.Contains(dead, function) {
+			return
+		}
+		dead = append(dead, function)
+
+		c := check.Report{Name: checklist.Function(string(function)), Verdict: verdict.Fail, Class: verdict.Recovery, Looked: "the periods with no fault active"}
+		c.Reason = fmt.Sprintf("%s worked earlier, but %s %s failed with no fault active; the limit is %v; most frequent error: %s",
+			function, describeTries(tries), where, humanize.Duration(bound), usualError(tries))
+		c.Kind = checklist.Converges
+		c.During = tries.During()
+		reports = append(reports, c)
+	}
+
+	for _, calm := range calmTimes {
+		for _, tries := range triesInVain(ws.rec, ws.model, calm, atAnyNode) {
+			if isDeadEverywhere(ws.rec, ws.model, tries, calmTimes) {
+				report(tries, "at all nodes", ws.rec.Bounds.Client)
+			}
+		}
+		for _, tries := range triesInVain(ws.rec, ws.model, calm, atItsNode) {
+			if ws.isDeadAtNode(tries, calmTimes) {
+				report(tries, "at "+tries[0].Node, ws.rec.NodeBound())
+			}
+		}
+	}
+	return reports
+}
+
+// isDeadEverywhere leaves plain reads and writes to the rule of progress, and so a cluster that serves nothing.
+func isDeadEverywhere(rec *record.Record, model *duty.Model, tries duty.Load, calmTimes []control.Interval) bool {
+	during := tries.During()
+	if isService(tries[0]) || during.To-during.From <= rec.Bounds.Client || !isBeyondChance(model, tries, calmTimes) {
+		return false
+	}
+
+	served := model.Load.Only(func(op *operation) bool {
+		return op.Outcome == linearizability.OK && !duty.Listened(*op) && intervals.Middle(during) <= op.Call && op.Call < during.To
+	})
+	return len(served) > 0 && len(sets.Except(served.Nodes(), tries.Nodes())) == 0
+}
+
+// isDeadAtNode does not count the time in which the node is behind its leader, which the rule of progress judges.
+func (ws *Waits) isDeadAtNode(tries duty.Load, calmTimes []control.Interval) bool {
+	var lags []control.Interval
+	for _, w := range ws.all {
+		if w.lag.Node == tries[0].Node {
+			lags = append(lags, w.Interval)
+		}
+	}
+
+	succeeded := func(op *operation) bool { return op.Outcome == linearizability.OK }
+	return intervals.LongestOutside(tries.During(), intervals.Merged(lags)) > ws.rec.NodeBound() && isBeyondChance(ws.model, tries, calmTimes) && standOut(ws.rec, ws.model, tries, succeeded)
+}
+
+// chanceMax is how likely a row of failures may be for a function that works.
+const chanceMax = 1e-6
+
+// isBeyondChance reports whether a function had worked before some tries, and too seldom failed to explain them. A transaction may be
+// aborted often, and a follower may refuse each write, so only the nodes that had served it tell how often it fails. Their failures
+// since their last success tell nothing, because the function may have died before an earlier fault.
+func isBeyondChance(model *duty.Model, tries duty.Load, calmTimes []control.Interval) bool {
+	first := tries[0]
+	earlier := model.Load.Only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && op.Call < first.Call })
+	succeeded := earlier.Only(func(op *operation) bool { return op.Outcome == linearizability.OK })
+	servers := succeeded.Nodes()
+
+	failing := tries.Nodes()
+	var lastSuccess time.Duration
+	for _, op := range succeeded.Only(func(op *operation) bool { return slices.Contains(failing, op.Node) }) {
+		lastSuccess = max(lastSuccess, op.Call)
+	}
+
+	calm := earlier.Only(func(op *operation) bool {
+		isInside := func(i control.Interval) bool { return i.From <= op.Call && duty.EndOf(op) <= i.To }
+		mayBeDead := op.Call > lastSuccess && slices.Contains(failing, op.Node)
+		return slices.Contains(servers, op.Node) && !mayBeDead && slices.ContainsFunc(calmTimes, isInside)
+	})
+	failed := calm.Only(func(op *operation) bool { return op.Outcome != linearizability.OK })
+	return len(servers) > 0 && isUnlikely(len(tries), len(failed), len(calm))
+}
+
+// isUnlikely reports whether chance cannot explain a row of failures, given how many of some comparable tries have failed.
+func isUnlikely(row, failed, tried int) bool {
+	failureRate := float64(failed+1) / float64(tried+2) // Laplace's rule of succession
+	return row >= liveness.AbnormalTries && math.Pow(failureRate, float64(row)) < chanceMax
+}
+
+func usualError(l duty.Load) string {
+	var errs frequent.Errors
+	for _, op := range l {
+		errs.Add(op.Error)
+	}
+	return humanize.Printable(errs.String())
+}
