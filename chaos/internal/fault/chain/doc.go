@@ -11,7 +11,7 @@
 //   - A reign, as above, is the life of one leader with a bare majority. That majority shares as few nodes as possible with the one before
 //     it. All of Raft's safety rests on these shared nodes, and no other node can hide what they forget or wrongly accept.
 //   - A [Step], or action, does one thing to one node, as in cut:b,compact:leader,need:b. The leader at the start of the round is a, and
-//     its followers are b to e. A cut isolates a node.
+//     its followers are b to e. A cut isolates a node. A fault can wait for a moment, such as a disk call: kill:b@vote-2.
 //   - A storm is a sequence of steps with times, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms. They wait for nothing, so they overlap.
 //     Hunts draw them as random faults.
 //
@@ -30,7 +30,7 @@
 //
 // # Where to start
 //
-// Read [Chain.Run], and then assemble in config.go, which builds these parts. Each has a file, and uses only the parts before it:
+// Read [Chain.Run], and then assemble in config.go, which builds these parts. Each has a file, and uses only parts that are built before it:
 //
 //	journal        the Record so far, the position in the plan, and the reasons to stop
 //	view           the nodes, the last known leader, and the node behind each letter
@@ -41,9 +41,12 @@
 //	members        who votes, and the membership changes whose outcome is in doubt
 //	observer       the last status of each node
 //
-// A part's struct lists its own state first, and then the parts that it uses. It may write to the journal and the view. It may read the
-// other parts, but changes them only through their methods. The parts pace, processes, injector, progress, commands, settler, resizer and
-// snapshots combine those above into procedures. With them, steps, reigns and storm execute the three kinds of items.
+// Procedures combine these, and have little or no state: pace (time limits), processes (who is running), injector (words that begin or end
+// faults), progress (waits for service), commands, settler and resizer (membership changes), and snapshots. On top, steps, reigns and storm
+// execute the three kinds of items, each in the files that begin with its name.
+//
+// A part's struct lists its own state first, and then the parts that it uses. A part may write to its own fields, the journal and the view.
+// It may read the other parts, but changes them only through their methods.
 //
 // # A line or a step
 //

@@ -10,6 +10,7 @@ import (
 )
 
 // lateMessages keeps chosen messages at the gate, even while their links are open, so that they arrive after newer ones or in a later term.
+// It alone sets the flag `late` of the gate's queues.
 type lateMessages struct {
 	waiting []lateMessage
 

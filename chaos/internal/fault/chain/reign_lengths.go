@@ -7,6 +7,7 @@ import (
 )
 
 // This file lets the leader of a reign work for as long as the item's first word says: see Lengths. It changes no field of reigns.
+// An exchange delivers the messages that wait at the gate within the majority, so two exchanges are one round trip.
 
 // readsEarly is how many keys clients read at a new leader before its first message.
 const readsEarly = 2

@@ -9,7 +9,7 @@ import (
 
 // This file has the moments call and rare outside of a storm. They also number the calls that create, link, remove, truncate or allocate a
 // file. The moment rare begins with the first call that the node doesn't make for each ordinary write, such as the creation of a log file.
-// The steps before the fault decide which work is due while it waits:
+// This file only chooses and does the work, and injectAtDisk arms the fault. The steps before the fault decide which work is due:
 //
 //	kill:b,fail:b@call-2               the node starts, because it is down
 //	cut:b,write:leader,fail:b@call-2   it is healed and catches up, because it is isolated or paused

@@ -10,6 +10,7 @@ import (
 
 // This file has the steps that require progress: serve, need, lead and calm. The last three first isolate nodes until only a bare majority
 // is left, because a full cluster could hide the damage in one node. Each reports whether the round can go on.
+// They change the network's cuts and the faults in force.
 
 // serve requires progress from the healthy nodes, with all faults in force, and then reads at the given followers.
 // A stall at the last step doesn't make the round inconclusive: the situation has arisen, and the liveness check decides.

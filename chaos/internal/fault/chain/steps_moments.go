@@ -10,7 +10,7 @@ import (
 )
 
 // This file has the steps whose fault waits for a moment, such as kill:b@vote-2. The step arms the fault, and then makes the node do
-// something that it seldom does, so that the fault hits it in the middle.
+// something that it seldom does, so that the fault hits it in the middle. That changes the network's cuts and the faults in force.
 //
 // The number after vote, snapshot and catch-up selects a disk call. For kill and power, the writes, fsyncs and renames are numbered, and the
 // fault comes just after the call. For fail, the writes and fsyncs are, and for hang only the fsyncs. The number after receive selects an

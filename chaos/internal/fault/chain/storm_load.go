@@ -9,7 +9,8 @@ import (
 	"raftlab/internal/sets"
 )
 
-// stormLoad keeps the clients busy during one storm. It never waits for a client or an answer.
+// stormLoad keeps the clients busy during one storm. An errand asks a client for one operation at one node. The load never waits for a
+// client or an answer.
 type stormLoad struct {
 	open batch // the operations without an answer
 

@@ -1,6 +1,6 @@
 package chain
 
-// This file is the vocabulary of plans: each word, what it needs, what `raftlab list` says about it, and how a record tells of it.
+// This file is the vocabulary of plans: each word, what it needs, what `raftlab list plan` says about it, and how a record tells of it.
 // It has only constant tables.
 
 // Word is the smallest part of a plan: an action, a name for a node, or a moment. Records use the same words for their events.
