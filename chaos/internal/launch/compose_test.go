@@ -161,6 +161,42 @@ func TestRaftdInTheProfileOfTheSectionIsACluster(t *testing.T) {
 	}
 }
 
+// The run would refuse such nodes as an application only after their start, which a dry run cannot foresee.
+func TestRaftdInAnImageThatIsNotBuiltYetIsACluster(t *testing.T) {
+	daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/_ping" && !strings.HasSuffix(r.URL.Path, "/images/team/kv:1/json") {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		fmt.Fprint(w, `{"Id": "kv", "Config": {"Entrypoint": ["/raftd"], "Cmd": ["--data", "/data"], "Env": ["RAFTD_IMAGE_VOLUME=/data"]}}`)
+	}))
+	t.Cleanup(daemon.Close)
+	t.Setenv("DOCKER_HOST", "tcp://"+daemon.Listener.Addr().String())
+
+	const marked = "FROM scratch\nENV RAFTD_IMAGE_VOLUME=/data\n"
+	for _, c := range []struct {
+		services, dockerfile string
+		isCluster            bool
+	}{
+		{"n1: {build: .}", "FROM team/kv:1\nENV TZ=UTC", true},
+		{"n1: {build: .}", marked + `ENTRYPOINT ["/bin/raftd"]`, true},
+		{"n1: {build: ., command: [raftd, --open]}", marked, true},
+		{"n1: {build: ., image: 'team/kv:1'}", "FROM team/kv:1", true},
+		{"n1: {build: ., image: 'team/kv:1'}", "FROM not/pulled:1", true},
+		{"n1: {image: mine}, tool: {build: ., image: mine, command: [health]}", "FROM team/kv:1", true},
+		{"n1: {build: ., command: [health]}", "FROM team/kv:1", false},
+		{"n1: {build: .}", "FROM team/kv:1\nCMD [\"health\"]", false},
+		{"n1: {build: .}", "FROM team/kv:1\nENTRYPOINT [\"/api\"]", false},
+		{"n1: {build: .}", "FROM team/kv:1 AS tools\nFROM scratch\nCOPY --from=tools /raftd /", false},
+		{"n1: {build: .}", "FROM not/pulled:1", false},
+	} {
+		f, _ := OpenFolder(folderWith(t, map[string]string{"compose.yaml": "services: {" + c.services + "}", "Dockerfile": c.dockerfile}))
+		if got := isRaftdCluster(f, ""); got != c.isCluster {
+			t.Errorf("%s with %q: is a cluster: %v", c.services, c.dockerfile, got)
+		}
+	}
+}
+
 func TestAnUndeclaredApplicationIsRefusedIfItTurnsOutToRunRaftd(t *testing.T) {
 	runProjects(t)
 	for project, isRefused := range map[string]bool{"ours": true, "other": false} {

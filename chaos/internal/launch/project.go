@@ -229,10 +229,7 @@ func (pr userProject) checkDockerfiles() error {
 			continue
 		}
 
-		file := cmp.Or(build.Dockerfile, "Dockerfile")
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(build.Context, file)
-		}
+		file := dockerfileOf(build)
 		_, err := os.Stat(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the service %s has no %s", name, filepath.Base(file))

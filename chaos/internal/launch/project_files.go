@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/harness/cluster/compose"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
@@ -94,4 +96,22 @@ func names(name string, services []string) bool {
 		_, err := strconv.Atoi(number)
 		return match || ofService && err == nil
 	})
+}
+
+// dockerfileOf returns the path of the Dockerfile of a build, unless it has one inline.
+func dockerfileOf(b *types.BuildConfig) string {
+	file := cmp.Or(b.Dockerfile, "Dockerfile")
+	if filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(b.Context, file)
+}
+
+// readDockerfile returns the image that a build describes.
+func readDockerfile(b *types.BuildConfig) (*dockerfile.Image, error) {
+	text := []byte(b.DockerfileInline)
+	if len(text) == 0 {
+		text, _ = os.ReadFile(dockerfileOf(b)) // an empty text is an error too
+	}
+	return dockerfile.Read(dockerfile.Build{Text: text, Context: b.Context, Target: b.Target, Args: b.Args.ToMapping()})
 }

@@ -34,11 +34,12 @@ func isRaftdCluster(f *folder.Folder, profiles string) bool {
 	}
 
 	fromClone, _ := nodesFromClone(project)
-	return len(fromClone) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), hasRaftdImage)
+	isNode := func(s types.ServiceConfig) bool { return runsRaftd(project, s) }
+	return len(fromClone) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), isNode)
 }
 
 // withoutRaftd is the backend of an application that the user has not declared. It refuses the raftd nodes that isRaftdCluster could not
-// see, such as those of an image that had yet to be pulled or built.
+// see, because their image or its base had yet to be pulled. A dry run pulls nothing, so it cannot foresee this.
 type withoutRaftd struct {
 	harness.Backend
 	files string // the value of --compose
@@ -98,15 +99,50 @@ func checkRaftdSection(f *folder.Folder, flags Flags) error {
 	return nil
 }
 
-func hasRaftdImage(s types.ServiceConfig) bool {
-	if s.Image == "" {
-		return false
-	}
-	image, err := docker.FindImage(context.Background(), s.Image)
-	if s.Entrypoint != nil {
+// runsRaftd reports whether the container of a service will be a raftd node, as far as its image is known before the run.
+func runsRaftd(project *types.Project, s types.ServiceConfig) bool {
+	image := imageOf(project, s, nil)
+	if s.Entrypoint != nil { // this also clears the command of the image
 		image.EntryPoint = s.Entrypoint
+		image.Cmd = nil
 	}
-	return err == nil && containers.IsRaftd(image.Env, slices.Concat(image.EntryPoint, s.Command))
+	if s.Command != nil {
+		image.Cmd = s.Command
+	}
+	return containers.IsRaftd(slices.Concat(image.Env, s.Environment.ToMapping().Values()), slices.Concat(image.EntryPoint, image.Cmd))
+}
+
+// imageOf returns the environment and the command of a service's image, without building or pulling it. They come from its Dockerfile
+// and from the images that the daemon has; what neither shows is empty. `derived` has the services whose builds need this image.
+func imageOf(project *types.Project, s types.ServiceConfig, derived []string) (image docker.Image) {
+	if s.Build == nil {
+		for _, builder := range project.Services {
+			if projectcopy.Builds(project, builder, s.Image) && !slices.Contains(derived, builder.Name) {
+				return imageOf(project, builder, derived)
+			}
+		}
+		image, _ = docker.FindImage(context.Background(), s.Image)
+		return image
+	}
+
+	derived = append(derived, s.Name)
+	built, err := readDockerfile(s.Build)
+	if err != nil { // for example, the context is a URL
+		return imageOf(project, types.ServiceConfig{Image: s.Image}, derived)
+	}
+
+	image = imageOf(project, types.ServiceConfig{Image: built.Base}, derived)
+	if image.ID == "" && built.Base != "scratch" { // the daemon lacks the base, but an earlier build shows what it contains
+		image = imageOf(project, types.ServiceConfig{Image: s.Image}, derived)
+	}
+	image.Env = append(image.Env, types.Mapping(built.Env).Values()...)
+	if built.Entrypoint != nil {
+		image.EntryPoint = built.Entrypoint
+	}
+	if built.Entrypoint != nil || built.Cmd != nil { // an ENTRYPOINT clears an inherited CMD
+		image.Cmd = built.Cmd
+	}
+	return image
 }
 
 // nodesFromClone returns the raftd nodes whose image the project builds with the Dockerfile of a clone, and that clone.

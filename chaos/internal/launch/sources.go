@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -170,20 +169,12 @@ func (u *usedFiles) addSecrets(secrets []types.ServiceSecretConfig) {
 	}
 }
 
-// addDockerfile returns its text.
-func (u *usedFiles) addDockerfile(b *types.BuildConfig) []byte {
+// addDockerfile adds the Dockerfile of a build, and the files that say what it ignores.
+func (u *usedFiles) addDockerfile(b *types.BuildConfig) {
 	u.add(filepath.Join(b.Context, ".dockerignore"))
-	if b.DockerfileInline != "" {
-		return []byte(b.DockerfileInline)
+	if b.DockerfileInline == "" {
+		u.add(dockerfileOf(b), dockerfileOf(b)+".dockerignore")
 	}
-
-	file := b.Dockerfile
-	if !filepath.IsAbs(file) {
-		file = filepath.Join(b.Context, file)
-	}
-	u.add(file, file+".dockerignore")
-	text, _ := os.ReadFile(file) // the context may be a URL
-	return text
 }
 
 // addBuild adds what Docker reads to build the image of a service, and its bases.
@@ -199,7 +190,8 @@ func (u *usedFiles) addBuild(s types.ServiceConfig) {
 
 	b := s.Build
 	u.addSecrets(b.Secrets)
-	image, err := dockerfile.Read(dockerfile.Build{Text: u.addDockerfile(b), Context: b.Context, Target: b.Target, Args: b.Args.ToMapping()})
+	u.addDockerfile(b)
+	image, err := readDockerfile(b)
 	u.Opaque = u.Opaque || err != nil || len(b.AdditionalContexts) > 0
 	if err != nil {
 		return
