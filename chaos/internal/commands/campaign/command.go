@@ -29,16 +29,13 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// options are the flags of `raftlab campaign`. The lab itself sets the hidden flags --part, --only and --result when it
-// starts a process or pod for one part of the campaign.
+// options are the flags of `raftlab campaign`.
 type options struct {
 	Campaign
 	seedText  string
 	scenarios []string // empty for the simulator
 	runFlags  []string // flags after --, for `raftlab run`
-	part      int      // number of the part to run, or -1 for the whole campaign
-	only      []int    // numbers of the parts that must run again; if not empty, `part` is an index in this list
-	result    string   // path of the file to which a part writes its result
+	part      PartFlags
 }
 
 // Command returns `raftlab campaign`.
@@ -62,7 +59,7 @@ func Command(stdout io.Writer) *cobra.Command {
 		Args: cli.NoArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
 			here := func() error { return simulator.do(stdout, c.ErrOrStderr()) }
-			if simulator.Image != "" || simulator.part >= 0 {
+			if simulator.Image != "" || simulator.part.IsPart() {
 				return here()
 			}
 			return simcmd.InWorkingTree(c, stdout, here)
@@ -101,12 +98,7 @@ func (c *options) register(f *pflag.FlagSet, parallel int) {
 	f.IntVar(&c.Parallel, "parallel", parallel, "number of concurrent runs, processes or pods")
 	f.StringVar(&c.Image, "kubernetes", "",
 		"run in pods with this `image` (see make image-campaign), in kubectl's current context and namespace")
-	f.IntVar(&c.part, "part", -1, "run only this part")
-	f.IntSliceVar(&c.only, "only", nil, "numbers of some parts; --part is then an index in this list")
-	f.StringVar(&c.result, "result", "", "file for the result of the part, as JSON")
-	for _, hidden := range []string{"part", "only", "result"} {
-		f.Lookup(hidden).Hidden = true
-	}
+	c.part.Register(f)
 }
 
 func (c *options) do(stdout, progress io.Writer) error {
@@ -125,7 +117,7 @@ func (c *options) do(stdout, progress io.Writer) error {
 			return exit.Usage("--seed %q is not a whole number from 0 to 2^63-1", c.seedText)
 		}
 	}
-	if c.part >= 0 {
+	if c.part.IsPart() {
 		return c.runPart()
 	}
 
@@ -159,9 +151,7 @@ func (c *options) arguments(only []int, part, result string) []string {
 		words = append([]string{"campaign", "run", "--count", fmt.Sprint(c.Runs)}, c.scenarios...)
 	}
 	words = append(words, "--seed", fmt.Sprint(c.First), "--parallel", fmt.Sprint(c.Parallel), "--part", part, "--result", result)
-	if only != nil {
-		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
-	}
+	words = append(words, OnlyWords(only)...)
 
 	if len(c.runFlags) > 0 {
 		words = slices.Concat(words, []string{"--"}, c.runFlags)
@@ -170,17 +160,14 @@ func (c *options) arguments(only []int, part, result string) []string {
 }
 
 func (c *options) runPart() error {
-	if len(c.only) > 0 {
-		c.part = c.only[c.part]
-	}
 
 	run := c.Simulate
 	if len(c.scenarios) > 0 {
 		run = c.runTest
 	}
-	r, err := run(c.part)
+	r, err := run(c.part.Number())
 	if err == nil {
-		err = r.Write(c.result)
+		err = r.Write(c.part.ResultFile)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 )
 
@@ -36,4 +37,12 @@ func CompleteFlags(c *cobra.Command, flags map[string]cobra.CompletionFunc) {
 			panic(err)
 		}
 	}
+}
+
+// CompleteRunFlags registers the completions for the flags of package launch.
+func CompleteRunFlags(c *cobra.Command) {
+	CompleteFlags(c, map[string]cobra.CompletionFunc{
+		"backend": Choices(launch.BackendNames()...), "system": Choices(launch.SystemNames()...),
+		"workload": Choices(launch.WorkloadNames()...), "mutant": PlantedBugs,
+	})
 }

@@ -35,7 +35,7 @@ type endedRow struct {
 	refusal    // empty without an error
 }
 
-// Beside is execute in another process.
+// Beside is Run in another process.
 func Beside(ctx context.Context, out io.Writer, p *launch.Plan) (result chaos.Result, err error) {
 	temp, err := scratch.Make()
 	if err != nil {
@@ -64,7 +64,7 @@ func Beside(ctx context.Context, out io.Writer, p *launch.Plan) (result chaos.Re
 	return result, err
 }
 
-// RowCommand is the other side of Beside.
+// RowCommand returns the hidden command that executes one row: the other side of Beside.
 func RowCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use:    rowChildName + " DIRECTORY",

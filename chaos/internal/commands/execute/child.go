@@ -36,7 +36,7 @@ const (
 // textsVariable brings launch.Request.Texts to a child, because the file of a request must have no secret.
 const textsVariable = "RAFTLAB_TEXTS"
 
-// HandOver returns textsVariable with its value.
+// HandOver returns the environment variable that gives a child the secrets of the plan.
 func HandOver(p *launch.Plan) string {
 	text, _ := json.Marshal(p.Asked.Texts) // strings always have an encoding
 	return textsVariable + "=" + string(text)
@@ -91,7 +91,7 @@ func InChild(ctx context.Context, r launch.Request, run ChildRunner) (verdict.Re
 	return verdict.Result{}, exit.With(refused.ExitCode, errors.New(refused.Error))
 }
 
-// ChildCommand is the other side of InChild.
+// ChildCommand returns the hidden command that a child executes: the other side of InChild.
 func ChildCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use:    childName + " [DIRECTORY]",

@@ -76,6 +76,7 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	return result, nil
 }
 
+// send prints the run directory as one line of the pod's log.
 func send(stdout io.Writer, dir *harness.RunDir) error {
 	var files bytes.Buffer
 	w := zip.NewWriter(&files)

@@ -21,7 +21,7 @@ import (
 // triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.
 const triesPerSeed = 4
 
-// Seeds is execute, but tries the saved schedule of a finding with several seeds, because almost any edit of the store gives
+// Seeds is Run, but tries the saved schedule of a finding with several seeds, because almost any edit of the store gives
 // another run of one seed. It prints a whole run only if that ends the tries.
 func Seeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.Result, error) {
 	wanted := p.Schedule.Seeds

@@ -10,7 +10,7 @@ import (
 
 // This file has what only the hunt of an application needs.
 
-// baselineFile is empty until the first run has learnt the baseline.
+// baselineFile returns the path of the application's baseline, or an empty string until the first run has measured it.
 func (h *options) baselineFile() string {
 	file := filepath.Join(h.Dir, application.BaselineFile)
 	if _, err := os.Stat(file); err != nil {

@@ -41,7 +41,7 @@ func (h *options) givenWords(except ...string) (words []string) {
 	return words
 }
 
-// command implements hunt.Hunt.Command.
+// command returns the `raftlab run` that executes a schedule file with the settings of the hunt. It implements hunt.Hunt.Command.
 func (h *options) command(file string) string {
 	var needless []string
 	text, _ := os.ReadFile(file) // the command reports a missing file

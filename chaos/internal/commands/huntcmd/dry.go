@@ -47,6 +47,7 @@ func (h *options) print(ctx context.Context, stdout io.Writer, p *launch.Plan, s
 	return nil
 }
 
+// previewCluster returns the comments at the top of a dry run, and some random runs as examples.
 func (h *options) previewCluster(_ context.Context, _ *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
 	if space.Nameless {
 		nodes := humanize.Count(len(space.Clusters[0]), "node")

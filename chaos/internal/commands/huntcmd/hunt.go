@@ -24,6 +24,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/commands/cli"
 	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/commands/help"
@@ -49,7 +50,8 @@ type options struct {
 
 	until     string
 	knownFile string
-	partFlags
+	image     string // of the pods; empty: the hunt runs on this machine
+	part      campaign.PartFlags
 }
 
 // drawnFlags has the help of the flags of `raftlab run` whose values a hunt draws, or that mean something else in a hunt.
@@ -125,13 +127,11 @@ and what it did not cover. The exit code is 1 if there is a finding.`,
 	}
 
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) { help.Print(c, sections...) })
-	cli.CompleteFlags(c, map[string]cobra.CompletionFunc{
-		"backend": cli.Choices(launch.BackendNames()...), "system": cli.Choices(launch.SystemNames()...),
-		"workload": cli.Choices(launch.WorkloadNames()...), "mutant": cli.PlantedBugs,
-	})
+	cli.CompleteRunFlags(c)
 	return c
 }
 
+// register returns the hunt's own flags, which write to h.
 func (h *options) register() *pflag.FlagSet {
 	s := pflag.NewFlagSet("raftlab hunt", pflag.ContinueOnError)
 	s.SortFlags = false
@@ -153,7 +153,10 @@ func (h *options) register() *pflag.FlagSet {
 	s.StringVar(&h.out, "out", "runs", "parent directory for the hunt's results")
 	s.BoolVar(&h.dryRun, "dry-run", false,
 		"print the plan and the first --count schedules, without building or running anything")
-	h.partFlags.register(s)
+	s.StringVar(&h.image, "kubernetes", "",
+		"hunt in the pods of a Kubernetes Job with this `image`, in kubectl's current context and namespace; "+
+			"`make image-campaign` builds the image")
+	h.part.Register(s)
 	return s
 }
 
@@ -202,6 +205,7 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 	return p, h.fields.Blame(err)
 }
 
+// do executes the hunt that options.plan has checked, and prints its summary.
 func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 	began := time.Now()
 	h.Deadline = began.Add(h.lasts)
@@ -217,7 +221,7 @@ func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 	}
 
 	h.Command = h.command
-	if h.part >= 0 {
+	if h.part.IsPart() {
 		return h.runPart(ctx)
 	}
 

@@ -17,7 +17,7 @@ const longest = 24 * time.Hour
 
 // planList checks the flags about the list, and reads the known findings.
 func (h *options) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
-	if h.part >= 0 { // its --until is a time
+	if h.part.IsPart() { // its --until is a time
 		return nil
 	}
 	for _, flag := range []string{"shard", "until", "known"} {

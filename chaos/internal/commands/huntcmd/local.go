@@ -29,7 +29,8 @@ import (
 	"raftlab/internal/host/scratch"
 )
 
-// here executes the hunt on this machine.
+// here executes the hunt on this machine. It completes h.Hunt with the functions that execute a run in a child process. The first
+// run compiles the programs into a temporary directory, which all later runs share.
 func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (summary.Summary, error) {
 	built, err := scratch.Make()
 	if err != nil {

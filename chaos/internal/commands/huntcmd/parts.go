@@ -8,10 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
-
-	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/commands/campaign"
@@ -23,25 +20,7 @@ import (
 	"raftlab/internal/host/scratch"
 )
 
-// partFlags are the flags of a hunt on Kubernetes. Such a hunt is a campaign whose parts are hunts. The lab itself sets the hidden flags.
-type partFlags struct {
-	image  string
-	part   int   // number of the part to run, or -1 for the whole hunt
-	only   []int // see campaign.options
-	result string
-}
-
-func (h *partFlags) register(s *pflag.FlagSet) {
-	s.StringVar(&h.image, "kubernetes", "",
-		"hunt in the pods of a Kubernetes Job with this `image`, in kubectl's current context and namespace; "+
-			"`make image-campaign` builds the image")
-	s.IntVar(&h.part, "part", -1, "run only this part")
-	s.IntSliceVar(&h.only, "only", nil, "numbers of some parts; --part is then an index in this list")
-	s.StringVar(&h.result, "result", "", "file for the result of the part, as JSON")
-	for _, hidden := range []string{"part", "only", "result"} {
-		s.Lookup(hidden).Hidden = true
-	}
-}
+// A hunt on Kubernetes is a campaign whose parts are hunts. This file has both sides: inParts starts the pods, and runPart is one of them.
 
 const (
 	// partShortest is the time that a part gets even after the deadline. A pod that replaces a lost one then still has a result.
@@ -94,9 +73,7 @@ func (h *options) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan)
 func (h *options) partArguments(only []int, part, result string) []string {
 	words := []string{"hunt", "--seed", fmt.Sprint(h.Seed), "--part", part, "--result", result, "--until", fmt.Sprint(h.Deadline.Unix()),
 		fmt.Sprintf("--until-fail=%t", h.UntilFail), "--parallel", fmt.Sprint(h.Parallel)}
-	if only != nil {
-		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
-	}
+	words = append(words, campaign.OnlyWords(only)...)
 	if h.faults != "" {
 		words = append(words, "--faults", h.faults)
 	}
@@ -113,11 +90,8 @@ func (h *options) runPart(ctx context.Context) error {
 		return exit.Usage("--until %q is not a Unix time, which --part needs", h.until)
 	}
 
-	if len(h.only) > 0 {
-		h.part = h.only[h.part]
-	}
 	if h.Runs > 0 && h.Parallel > 0 { // --count is for the whole hunt, and --parallel is the number of its parts
-		h.Runs = (h.Runs + h.Parallel - 1 - h.part) / h.Parallel
+		h.Runs = (h.Runs + h.Parallel - 1 - h.part.Number()) / h.Parallel
 	}
 
 	if r := &h.request; r.Mutant != "" && !r.Virtual() { // a pod has neither Go nor the source
@@ -140,7 +114,7 @@ func (h *options) runPart(ctx context.Context) error {
 	defer dir.Close()
 
 	h.Dir = dir.Path()
-	h.Shard = summary.Shard{Number: h.part + 1, Count: h.Parallel}
+	h.Shard = summary.Shard{Number: h.part.Number() + 1, Count: h.Parallel}
 	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
 	hunted, err := h.here(ctx, console.Stderr, p)
@@ -156,5 +130,5 @@ func (h *options) runPart(ctx context.Context) error {
 	if r.Hunt, err = hunted.Pack(campaign.HuntBytesMax); err != nil {
 		return err
 	}
-	return r.Write(h.result)
+	return r.Write(h.part.ResultFile)
 }

@@ -119,7 +119,7 @@ func injectOnce(ctx context.Context, flags *launch.Flags, schedule string) (p *l
 	return p, result, errors.Join(err, context.Cause(ctx))
 }
 
-// requireLine returns an error if only its writes have shown the successor.
+// requireLine returns an error if the new leader has not logged a line that matches the pattern.
 func (i inference) requireLine(dir, successor string) error {
 	log, err := harness.ReadFile(dir, filepath.Join("nodes", successor, "log"))
 	if err == nil && !slices.ContainsFunc(strings.Split(string(log), "\n"), i.pattern.MatchString) {

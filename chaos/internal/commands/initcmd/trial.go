@@ -27,7 +27,7 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// trial is a backend that tests the client program as soon as the nodes are ready. If the client is not honest, the run does not begin.
+// trial is a backend that tests the client as soon as the nodes are ready. If the client reports wrong outcomes, the run does not begin.
 type trial struct {
 	harness.Backend
 	client program.Options

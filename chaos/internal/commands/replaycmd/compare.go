@@ -63,7 +63,8 @@ func printRedeclared(stdout io.Writer, changed, original *launch.Plan) {
 	}
 }
 
-// withStepsOf lets a run see whether a fix has changed the steps of an application, and watch a failure for as long as the former run.
+// withStepsOf returns a change that gives the test of an application what its former run has seen. The new run can then tell whether a
+// fix has changed the messages between the services, and it watches a failure for as long.
 func withStepsOf(former *application.Record) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		system, ok := harness.Capability[*application.System](t.System)

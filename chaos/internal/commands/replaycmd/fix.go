@@ -32,7 +32,8 @@ import (
 // fixTriesMax is the default of --count for the test of a fix.
 const fixTriesMax = 100
 
-// fixTest tries the findings of a cluster's run with a changed system: see package retest.
+// fixTest decides whether a change has fixed the findings of a failed cluster run. It tries the schedules of each finding with further
+// seeds, on the original and on the changed system, until the passes rule out chance: see package retest.
 type fixTest struct {
 	stdout, report io.Writer
 	run            saved.Run
@@ -194,7 +195,8 @@ func (x *fixTest) announce(test *retest.Test) {
 	fmt.Fprintln(x.stdout, "plan    "+text)
 }
 
-// tryShifts tries the other numbers of each moment, unless the seeds have found the bug or have used up --count.
+// tryShifts repeats a fault that hits the nth call of a node with other values of n, because a change can move the bug to another call.
+// It does nothing if the seeds have found the bug or have used up --count.
 func (x *fixTest) tryShifts(ctx context.Context, test *retest.Test) (err error) {
 	_, now, _ := test.Totals()
 	goesOn := func() bool {
@@ -235,7 +237,7 @@ type shiftedRun struct {
 	events []schedule.Event
 }
 
-// tryOriginal measures what the hunt has not.
+// tryOriginal measures how often the original system fails, as far as the hunt has not stored this rate.
 func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
 	if x.inPlace { // the fix may be in the compose file, which the kept programs get too
 		result, err := x.tryOnce(ctx, &test.Situations[0], 0)
@@ -410,6 +412,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	return false
 }
 
+// conclusion returns the verdict on one finding, and its reason.
 func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict, string) {
 	earlier, present, missed := test.Totals()
 	counts := fmt.Sprintf("failed %s before, %s now", earlier, present)

@@ -79,10 +79,7 @@ To test pods in Kubernetes:
 	c.Flags().AddFlagSet(flags.Set)
 	c.Flags().AddFlagSet(simulator.Flags)
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) { help.Print(c, append(flags.Sections, simulator)...) })
-	cli.CompleteFlags(c, map[string]cobra.CompletionFunc{
-		"backend": cli.Choices(launch.BackendNames()...), "system": cli.Choices(launch.SystemNames()...),
-		"workload": cli.Choices(launch.WorkloadNames()...), "mutant": cli.PlantedBugs,
-	})
+	cli.CompleteRunFlags(c)
 	return c
 }
 

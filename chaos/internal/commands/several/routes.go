@@ -15,7 +15,8 @@ var unsentRoutes = []string{
 	"GET /livez", "GET /healthz", "GET /readyz/leader", "GET /metrics", "GET /v1/status", "GET /__pyraft/events", // for monitoring
 }
 
-// newlyUnsent returns the routes that neither a row has sent, nor unsentRoutes lists. Only the virtual part is meant to send all.
+// newlyUnsent returns the routes that no row has sent, and that unsentRoutes does not list. Only the virtual part of `make chaos` is
+// meant to send all, so any other table has none.
 func newlyUnsent(table batch.Table) []string {
 	hasVirtualPart := slices.ContainsFunc(table, func(row batch.Row) bool { return row.InSuite && row.Plan.Virtual() })
 	if !hasVirtualPart || table.Verdict() != chaos.Pass {

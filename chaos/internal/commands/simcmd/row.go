@@ -60,7 +60,7 @@ func FillRow(ctx context.Context, row *batch.Row) {
 	}
 }
 
-// judgeSeeds gives no PASS to a planted bug in code that the simulator lacks. For other bugs, see confirmPass.
+// judgeSeeds simulates the seeds for a plan. A planted bug in code that the simulator lacks is not covered, and gets no PASS.
 func judgeSeeds(ctx context.Context, p *launch.Plan, first uint64, seeds int) (batch.Simulation, error) {
 	if p.Mutant == "" {
 		return runSimulator(ctx, p.Out, "", first, seeds)
