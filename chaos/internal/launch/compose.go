@@ -128,6 +128,8 @@ const ReadyTimeout = 2 * time.Minute
 // start, which is the fault of the lab.
 const diskRecovery = 20 * time.Second
 
+// build prepares a private copy, or the agents for a running project. Spare services join it only if the schedule adds nodes. Of the plan,
+// it changes only the default of --recovery.
 func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	agent, err := s.agentImage(ctx, labImage())
 	if err != nil {

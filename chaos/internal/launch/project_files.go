@@ -44,6 +44,7 @@ func folderOptions(f *folder.Folder, profiles string) compose.Options {
 	return o
 }
 
+// locateProject finds the files that the options select, with their overrides and .env.
 func locateProject(o compose.Options) (composefile.Source, error) {
 	if o.File != "" {
 		o.Files = []string{o.File}
@@ -80,6 +81,7 @@ func selectNodes(project *types.Project, patterns string) (nodes []string, err e
 	return slices.Compact(slices.Sorted(slices.Values(nodes))), nil
 }
 
+// notInProject returns the error for a flag that names a missing service, with a suggestion.
 func notInProject(flag, name string, project *types.Project) error {
 	hint := suggest.Hint(name, project.ServiceNames(), "")
 	if names(name, project.DisabledServiceNames()) {

@@ -35,8 +35,8 @@ func (pr userProject) knownFindings() ([]known.Finding, error) {
 	return findings, nil
 }
 
-// ignoredFields returns a limit for each field that would change the nodes, but that containers do not get, and for a section that the
-// lab has not read.
+// ignoredFields returns a sentence for each part of x-raftlab that has no effect on this run: a field that only virtual time applies,
+// or a section that the lab has not read.
 func (pr userProject) ignoredFields() (limits []string) {
 	for _, file := range pr.unreadSections() {
 		limits = append(limits, "the section x-raftlab of "+file+" had no effect, because the command describes the system")

@@ -86,6 +86,7 @@ func printJSON(stdout io.Writer, result any, end exit.Status) error {
 	return end
 }
 
+// printMapping shows how the fields and words of a foreign history were understood.
 func printMapping(stdout io.Writer, result judge.Result) {
 	m := result.Mapping
 	if m == nil {

@@ -51,6 +51,7 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 	h.Earlier = saved.EarlierHunts(h.out)
 	h.Functions = strings.Fields(strings.ReplaceAll(p.Functions, ",", " "))
 
+	// The copies of an application can overload the machine, so their number follows its load.
 	if p.Application() {
 		gauge := apphunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
@@ -86,6 +87,7 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 		}
 	})
 
+	// executeAs is one run of the hunt. `within` limits its faults, and `first` holds until the run without faults has passed.
 	first := true
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
 		request := h.request
@@ -131,6 +133,8 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 	if h.request.Model == "" {
 		h.ExecuteAs = executeAs
 	}
+
+	// Only a run in virtual time can stop at an exact moment, or be repeated in real time.
 	if p.Virtual() {
 		h.ExecuteUntil = func(ctx context.Context, stopAt time.Duration, file, out string) (verdict.Result, error) {
 			request := h.request
@@ -149,6 +153,7 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 		}
 	}
 
+	// The run without faults shows the real nodes and what they support, so the hunt draws its runs only after it.
 	h.SpaceAfter = func(calm verdict.Result) (*swarm.Space, string, error) {
 		p, err := launch.Resolve(h.request) // again, because the first run has built what the questions to the backend may need
 		if err != nil {

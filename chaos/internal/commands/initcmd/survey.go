@@ -27,7 +27,7 @@ type surveyor struct {
 	say     func(string)
 }
 
-// surveyed is the system that asks the backend compose for the survey.
+// surveyed is a system with the method SurveyProject, which is how the compose backend learns of the survey.
 type surveyed struct {
 	harness.System
 	surveyor
@@ -39,6 +39,8 @@ func (s surveyor) Start(ctx context.Context, system harness.System, nodes int, r
 
 func (s surveyed) Unwrap() harness.System { return s.System }
 
+// SurveyProject is called by the compose backend once the containers run. If init has guessed the section, it corrects the file, and
+// returns execute.ErrCorrected. Otherwise it only prints what it would change.
 func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, copied bool) error {
 	r, err := s.Ask(ctx, all, copied)
 	if err != nil {

@@ -73,6 +73,7 @@ If --addr is reachable from other machines, the UI is read-only for every browse
 	return c
 }
 
+// serveRuns serves the web UI until an interrupt. With `nodes` above zero, it also starts a live cluster, and stops it at the end.
 func serveRuns(stdout io.Writer, addr, runs, binary string, nodes int, open bool) error {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -119,6 +120,7 @@ func serveRuns(stdout io.Writer, addr, runs, binary string, nodes int, open bool
 	return nil
 }
 
+// newStarter returns the form that starts runs. The first value of each field is its default.
 func newStarter(runs string) (*Starter, error) {
 	self, err := os.Executable()
 	if err != nil {
