@@ -107,6 +107,7 @@ type Marks struct {
 	AnyNode  bool `json:"any_node,omitempty"` // the client chose its nodes itself, so the failure says nothing about Operation.Node
 	NoReply  bool `json:"no_reply,omitempty"` // the request was sent, but no complete reply arrived
 	Handover bool `json:"handover,omitempty"` // the node refused the request because it was handing over its leadership
+	Follower bool `json:"follower,omitempty"` // the node refused as a follower, and the user has declared that only the leader serves
 }
 
 // Exchange is the evidence for a Result, for reports to quote. No checker reads it. Its texts are masked, and cut off after a few hundred bytes.

@@ -1,5 +1,7 @@
 package starter
 
+import "go.yaml.in/yaml/v3"
+
 // anyAPI is the field http for a store that raftlab does not know. It declares no reply, because init learns these from the store.
 const anyAPI = `  http: # describe your store's requests, and raftlab init will add what the replies mean (see raftlab help client)
     get: GET /kv/{key}
@@ -43,4 +45,20 @@ func (p *Proposal) Describe() {
 	if p.Known {
 		p.api = raftdAPI
 	}
+}
+
+// DescribeGRPC gives the section the field grpc in place of a client program. It has no requests, because init must first see their effects.
+func (p *Proposal) DescribeGRPC(protos []string) {
+	list := yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	for _, path := range protos {
+		list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: path})
+	}
+	if len(protos) == 0 {
+		list.LineComment = "without .proto files, the lab uses the server's reflection"
+	}
+	text, _ := yaml.Marshal(&list) // cannot fail for strings
+
+	p.Known = false
+	p.Client = ""
+	p.api = "  grpc: # raftlab init adds the requests that work, and what the replies mean (see raftlab help client)\n    proto: " + string(text)
 }

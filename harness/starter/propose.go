@@ -36,7 +36,7 @@ type Proposal struct {
 	// Users are the user's own services that use the nodes of a cluster. The project can then be tested as an application too.
 	Users []string
 
-	api           string // the text of the field http, if there is no client
+	api           string // the text of the field http or grpc, if there is no client
 	alternatives  string // the text of this field
 	loadAt, sqlAt string // services for the examples in the section of an application
 }

@@ -70,21 +70,21 @@ func TestATestOfEqualNodesAsAnApplicationPointsToInit(t *testing.T) {
 func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testing.T) {
 	for source, want := range map[string]string{
 		`import "net/rpc"`:                                         "rpc.Dial(",
-		`var d = grpc.ServiceDesc{}`:                               "grpc.NewClient(",
-		`var s = grpc.NewServer()`:                                 "grpc.NewClient(",
+		`var d = grpc.ServiceDesc{}`:                               "\n  grpc:",
+		`var s = grpc.NewServer()`:                                 "\n  grpc:",
 		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "\n  http:",
 	} {
 		clitest.EnterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
 			"cmd/kv/main.go": `package main; import "example.com/kv/api"`, "cmd/ui/main.go": `package main; var h = mux.Handle("/")`})
 		var said strings.Builder
-		code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
+		code := run([]string{"init", "--write-only", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 		file, _ := os.ReadFile("docker-compose.yml")
 		if code != verdict.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "reject") {
 			t.Fatalf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 		}
 		client, _ := os.ReadFile("raftlab-client.go")
-		for _, sign := range []string{"rpc.Dial(", "grpc.NewClient(", "\n  http:"} {
+		for _, sign := range []string{"rpc.Dial(", "\n  grpc:", "\n  http:"} {
 			if strings.Contains(string(client)+string(file), sign) != (sign == want) {
 				t.Errorf("%s: the client must have only %s, but is wrong about %s", source, want, sign)
 			}
@@ -147,7 +147,7 @@ func TestInitKeepsAnEditedDockerfile(t *testing.T) {
 	const edited = "FROM debian\n"
 	clitest.EnterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "cmd/kv/main.go": "package main", "raftlab.Dockerfile": edited})
 	var said strings.Builder
-	code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
+	code := run([]string{"init", "--write-only", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 	file, _ := os.ReadFile("raftlab.Dockerfile")
 	if code == verdict.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would overwrite your") {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,20 +19,22 @@ import (
 	"raftlab/linearizability"
 )
 
-// This file fills the adapter httpkv from the field http of x-raftlab.
+// This file fills the adapter httpkv from the field http or grpc of x-raftlab.
 
-// Described reports whether the field http takes the place of a client program.
+// Described reports whether the field http or grpc takes the place of a client program.
 func (p *Plan) Described() bool {
 	return p.adapter.folder != nil && p.adapter.folder.HTTP != nil && p.Client == ""
 }
 
-// NewStore returns a new adapter for the field http of the plan.
-func (p *Plan) NewStore() *httpkv.System { return storeOf(p.adapter.folder.HTTP) }
+// NewStore returns a new adapter for the field http or grpc of the plan.
+func (p *Plan) NewStore() *httpkv.System { return storeOf(p.adapter.folder) }
 
-func storeOf(api *folder.API) *httpkv.System {
+func storeOf(f *folder.Folder) *httpkv.System {
+	api := f.HTTP
 	s := &httpkv.System{
 		Requests: map[linearizability.Kind]string{}, Tasks: map[harness.Task]string{}, Places: map[string]string{},
 		Token: api.Text("token"), Headers: api.Pairs("headers"), Roles: map[string]string{}, Reconnect: true,
+		Register: api.Text("register"),
 	}
 	for role, codes := range api.Pairs("roles") { // a compose file cannot have a number as a key
 		for _, code := range composefile.Names(codes) {
@@ -42,9 +45,14 @@ func storeOf(api *folder.API) *httpkv.System {
 	_, s.StatusPath, _ = strings.Cut(api.Text("status"), " ")
 	s.StatusPath = strings.TrimSpace(s.StatusPath)
 
-	s.Requests[linearizability.Get] = api.Text("get")
-	s.Requests[linearizability.Put] = api.Text("put")
-	for _, kind := range []linearizability.Kind{linearizability.Delete, linearizability.CAS} {
+	if api.IsGRPC() {
+		s.GRPC = &httpkv.GRPC{Protos: protosOf(api, f.Dir)}
+		s.StatusPath = api.Text("status")
+	} else {
+		s.Requests[linearizability.Get] = "" // without any request, the adapter would send those of its defaults
+	}
+
+	for _, kind := range []linearizability.Kind{linearizability.Get, linearizability.Put, linearizability.Delete, linearizability.CAS} {
 		if line := api.Text(string(kind)); line != "" {
 			s.Requests[kind] = line
 		}
@@ -58,17 +66,28 @@ func storeOf(api *folder.API) *httpkv.System {
 	s.Replies = &httpkv.Replies{
 		Confirmed: api.Fields["confirmed"].Values, Missing: api.Fields["missing"].Values, Mismatch: api.Fields["mismatch"].Values,
 		NotExecuted: api.Fields["not-executed"].Values, Unknown: api.Fields["unknown"].Values, Base64: api.Text("encoding") == "base64",
+		Follower: api.Fields["follower"].Values,
 	}
 	s.Paths = httpkv.Paths{
 		Value: api.Text("value"), Role: api.Text("role"), Term: api.Text("term"), Commit: api.Text("commit"), Applied: api.Text("applied"),
 		Hash: api.Text("hash"), Snapshot: api.Text("snapshot"), LastIndex: api.Text("last-index"), Vote: api.Text("vote"),
-		Voter: api.Text("voter"),
+		Voter: api.Text("voter"), ClientID: api.Text("client-id"),
 	}
 
 	for _, name := range xraftlab.HTTPNames() {
 		s.Places[name] = cmp.Or(api.Fields[name].Place, api.Place)
 	}
 	return s
+}
+
+func protosOf(api *folder.API, dir string) (paths []string) {
+	for _, path := range api.Fields["proto"].Values {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		paths = append(paths, path)
+	}
+	return paths
 }
 
 // parseStatusPorts reads "9000", or "n1=9001,n2=9002".
@@ -101,7 +120,7 @@ func checkDescription(f *folder.Folder) error {
 	api := f.HTTP
 	status := strings.Fields(api.Text("status"))
 	isGet := len(status) == 2 && status[0] == "GET" && strings.HasPrefix(status[1], "/")
-	if len(status) > 0 && !isGet {
+	if len(status) > 0 && !isGet && !api.IsGRPC() {
 		return usage("%s: status: must be a request such as \"GET /status\"; for another port, add a line such as status-port: 9000",
 			api.Fields["status"].Place)
 	}
@@ -127,7 +146,7 @@ func checkDescription(f *folder.Folder) error {
 		hasOther := api.Text(pair[1]) != "" || f.Commands[pair[1]] != nil
 		if api.Text(pair[0]) != "" && !hasOther {
 			other, _ := xraftlab.FindHTTP(pair[1])
-			return usage("%s: %s: requires %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.Example)
+			return usage("%s: %s: requires %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.ExampleBelow(api.Name))
 		}
 	}
 	for name := range f.Commands {
@@ -138,7 +157,7 @@ func checkDescription(f *folder.Folder) error {
 		}
 	}
 
-	if err := storeOf(api).Validate(); err != nil {
+	if err := storeOf(f).Validate(); err != nil {
 		return usage("%w", err)
 	}
 	return nil

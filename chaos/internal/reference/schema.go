@@ -40,6 +40,7 @@ var ownForms = map[string]schema{
 	"known":        single,
 	"environment":  anyOf(byName(single), listOf(single)),
 	"http":         httpForm(),
+	"grpc":         httpForm(),
 	"commands":     byName(reference("command")),
 	"setup":        byName(reference("command")),
 	"load":         byName(anyOf(reference("command"), reference("serviceAndCommand"))),
@@ -55,7 +56,7 @@ func httpForm() schema {
 	for _, f := range xraftlab.HTTP {
 		form := single
 		switch f.Form {
-		case xraftlab.Replies, xraftlab.Requests:
+		case xraftlab.Replies, xraftlab.Requests, xraftlab.Files:
 			form = anyOf(single, listOf(single))
 		case xraftlab.Pairs:
 			form = byName(single)

@@ -46,7 +46,10 @@ type client struct {
 	endpoint func(context.Context) (string, error)
 	sender   *attempt.Sender
 	replies  *interpreter
-	number   int64 // the value of {client}
+
+	// The value of {client} is the ID that the store has assigned, or else the number.
+	assignedID string
+	number     int64
 }
 
 func (s *System) newClient(sender *attempt.Sender, replies *interpreter) *client {
@@ -89,7 +92,19 @@ func (s *System) DoAt(ctx context.Context, endpoint string, op linearizability.O
 
 // execute sends at most so many requests for an operation. It also returns the last reply, which is nil if the node did not answer.
 func (c *client) execute(ctx context.Context, endpoint string, op linearizability.Operation, requestsMax int) (linearizability.Result, *reply) {
-	r, header := c.system.requestFor(op, c.number)
+	if c.system.lacksRequests() {
+		return c.system.guessAt(ctx, endpoint, op), nil
+	}
+	if refused, err := c.register(ctx, endpoint); err != nil {
+		result := attempt.Failed("%v", err)
+		result.Marks.Follower = refused != nil && c.replies.isByFollower("register", *refused)
+		return result, nil
+	}
+	if c.system.GRPC != nil {
+		return c.call(ctx, endpoint, op)
+	}
+
+	r, header := c.requestFor(op)
 	target := "http://" + endpoint + r.path
 	if c.system.Vary != nil && op.Kind != Post {
 		u, err := url.Parse(target)
@@ -102,7 +117,7 @@ func (c *client) execute(ctx context.Context, endpoint string, op linearizabilit
 
 	for sent := 1; ; sent++ {
 		resp, got, result := c.send(ctx, op, r, target, header.Clone())
-		redirected := got != nil && got.isRedirect() && resp.Header.Get("Location") != ""
+		redirected := got != nil && got.status.isRedirect() && resp.Header.Get("Location") != ""
 		if !redirected || result.Outcome != linearizability.Failed {
 			if sent > 1 && result.ServedBy == "" {
 				result.ServedBy = c.system.nodeAt(ctx, target)
@@ -143,9 +158,10 @@ func (s *System) formOf(kind linearizability.Kind) request {
 	return request{method: http.MethodGet, path: path}
 }
 
-func (s *System) requestFor(op linearizability.Operation, client int64) (request, http.Header) {
-	id := strconv.FormatInt(s.nextID(), 10) // the steps of one enqueue share their op.ID
-	sender := strconv.FormatInt(client, 10)
+func (c *client) requestFor(op linearizability.Operation) (request, http.Header) {
+	s := c.system
+	id := s.formatID(s.nextID()) // the steps of one enqueue share their op.ID
+	sender := cmp.Or(c.assignedID, s.formatID(c.number))
 	form := s.formOf(op.Kind)
 	header := s.headerFor(form, id, sender)
 	if header.Get("X-Request-Id") == "" {
@@ -192,7 +208,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
 	}
-	return resp, &reply{resp.StatusCode, body}, result
+	return resp, &reply{code(resp.StatusCode), body}, result
 }
 
 // decide returns the result that the function Outcome gives to a reply.
@@ -222,10 +238,7 @@ func (c *client) result(op linearizability.Operation, r request, resp *http.Resp
 	if s.Replies == nil || op.Kind == Post {
 		result = s.decide(op, resp, body)
 	} else {
-		got := reply{resp.StatusCode, body}
-		var line string
-		result, line = c.replies.result(op, got)
-		result.Exchange = &linearizability.Exchange{Request: r.String(), Reply: got.String(), Line: shown(line)}
+		result = c.interpret(op, r, reply{code(resp.StatusCode), body})
 	}
 
 	value := op.Value
@@ -245,6 +258,14 @@ func (c *client) result(op linearizability.Operation, r request, resp *http.Resp
 	if s.Complete != nil {
 		s.Complete(op, resp, &result)
 	}
+	return result
+}
+
+// interpret returns the result that Replies gives to a reply.
+func (c *client) interpret(op linearizability.Operation, r request, got reply) linearizability.Result {
+	result, line := c.replies.result(op, got)
+	result.Exchange = &linearizability.Exchange{Request: r.String(), Reply: got.String(), Line: shown(line)}
+	result.Marks.Follower = result.Outcome != linearizability.OK && c.replies.isByFollower(string(op.Kind), got)
 	return result
 }
 

@@ -83,7 +83,7 @@ func (in *interpreter) noteOutcome(kind linearizability.Kind, it item, got reply
 	defer d.mu.Unlock()
 
 	d.confirmsEmpty = d.confirmsEmpty || it.written == emptySuccess.written
-	mayHideLoss := got.status < 300
+	mayHideLoss := got.status.isPositive()
 	if kind == linearizability.Get {
 		mayHideLoss = in.mayMeanMissing(got.status)
 	}
@@ -92,13 +92,13 @@ func (in *interpreter) noteOutcome(kind linearizability.Kind, it item, got reply
 	}
 }
 
-// mayMeanMissing reports whether HTTP or the description uses a status for a missing key. An item with exceptions has settled its status.
-func (in *interpreter) mayMeanMissing(status int) bool {
+// mayMeanMissing reports whether the protocol or the description uses a status for a missing key. An item with exceptions has settled its status.
+func (in *interpreter) mayMeanMissing(status code) bool {
 	i := slices.IndexFunc(in.items, func(it item) bool { return it.meaning == missing && it.status == status && it.appliesTo("get") })
 	if i >= 0 {
 		return len(in.items[i].lacks) == 0
 	}
-	return status == http.StatusNotFound || status == http.StatusGone
+	return status.isNotFound() || status == http.StatusGone
 }
 
 // isRead reports whether a 2xx to a get is a read, and otherwise notes it. It is one if Confirmed says so. If Confirmed doesn't cover reads,
@@ -127,7 +127,7 @@ func (in *interpreter) noteTask(t harness.Task, request string, it item, got rep
 	defer d.mu.Unlock()
 
 	switch {
-	case got.status >= 300 || it.meaning == notExecuted:
+	case !got.status.isPositive() || it.meaning == notExecuted || it.meaning == follower:
 	case it.meaning == undeclared:
 		d.keep(undeclaredReply{reply: got, operation: string(t), pattern: got.taskPattern(nodes), task: request})
 	default:
@@ -157,14 +157,14 @@ func (in *interpreter) question() error {
 	// No effect settles a reply: a write that has none was either refused or lost.
 	why := in.store.wrong(string(unknown), "these undeclared replies may hide a lost write, a lost key or a corrupt value: %s · "+
 		"declare any that is no refusal or timeout first, as in %s", strings.Join(replies, " · "), in.successLine(open[0]))
-	return control.Question{Why: why.Error(), Unknown: in.store.lineWith(unknown, wide...).inYAML()}
+	return control.Question{Why: why.Error(), Unknown: in.store.lineWith(unknown, wide...).inYAML(), IsOfGRPC: in.store.GRPC != nil}
 }
 
 // successLine shows how to declare a reply as a success. If the store has another reply for that, this one may well be a refusal, which
 // would cause false violations there. The line then has a placeholder for the text.
 func (in *interpreter) successLine(u undeclaredReply) Line {
 	success := confirmed
-	if u.status >= 300 {
+	if !u.status.isPositive() {
 		success = missing
 	}
 
@@ -180,7 +180,7 @@ func (in *interpreter) successLine(u undeclaredReply) Line {
 // causes no false violation. So an item has the whole status, except for what is declared, unless that would take in the reads.
 func (in *interpreter) wideItems(u undeclaredReply) (items []string) {
 	narrow := []string{u.operation + " " + u.pattern}
-	if u.task != "" || u.status >= 300 {
+	if u.task != "" || !u.status.isPositive() {
 		return narrow
 	}
 
@@ -209,15 +209,15 @@ func (in *interpreter) wideItems(u undeclaredReply) (items []string) {
 }
 
 // exceptions returns the end of an item that leaves out the declared replies with a status.
-func (in *interpreter) exceptions(operation string, status int) string {
+func (in *interpreter) exceptions(operation string, status code) string {
 	var texts []string
 	for _, it := range in.items {
-		if it.status == status && it.appliesTo(operation) && it.meaning != unknown {
+		if it.status == status && it.appliesTo(operation) && it.meaning != unknown && it.meaning != follower {
 			texts = sets.Union(texts, []string{" !" + it.text})
 		}
 	}
 	if in.doubts.confirmsEmpty {
-		texts = sets.Union(texts, []string{" !="})
+		texts = sets.Union(texts, []string{" !=" + status.emptyBody()})
 	}
 	return strings.Join(texts, "")
 }

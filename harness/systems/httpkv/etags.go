@@ -14,7 +14,7 @@ const untaggedMax = 10
 // usesETags reports whether a cas is a put with the header If-Match.
 func (s *System) usesETags() bool {
 	line := s.Requests[linearizability.CAS]
-	return line == "" || line == IfMatch
+	return s.GRPC == nil && (line == "" || line == IfMatch)
 }
 
 // checkETags returns an error if clients cannot execute a cas, because the store sends no ETags or refuses its own.

@@ -1,4 +1,4 @@
-// Package httpkv is the adapter for key-value stores that speak HTTP. Begin with [System], and run it with package chaostest. It needs only
+// Package httpkv is the adapter for key-value stores that speak HTTP or gRPC. Begin with [System], and run it with package chaostest. It needs only
 // a description of the store:
 //
 //	store := &httpkv.System{
@@ -7,7 +7,8 @@
 //	}
 //
 // A client sends GET, PUT and DELETE to /{key}, with the value as the body. A follower may redirect the client to the
-// leader. For another API, set the fields Requests, Replies and Paths. The field http of a compose file fills these too.
+// leader. For another API, set the fields Requests, Replies and Paths, and for gRPC also [GRPC]. The fields http and grpc of a
+// compose file fill these too.
 package httpkv
 
 import (
@@ -70,7 +71,10 @@ type System struct {
 	//	linearizability.CAS: "PUT /kv/{key}?expect={expect} {value}", // or IfMatch
 	Requests map[linearizability.Kind]string
 	Replies  *Replies // what the replies mean, in place of Outcome
-	Paths    Paths    // where JSON replies have the value, the status and the voters
+	Paths    Paths    // where replies have the value, the status and the voters
+	GRPC     *GRPC    // if set, the requests are gRPC calls
+	// Register is a request that each client sends before its first operation. Its reply has the value of {client} at Paths.ClientID.
+	Register string
 	// Headers are sent with each request, such as "X-Request-ID": "{id}". They may have the placeholders {id} and {client}.
 	Headers map[string]string
 	// Reconnect opens a connection for each request. It is for a store in which an idle connection occupies one of a few threads.
@@ -132,10 +136,12 @@ type System struct {
 
 	parsing   sync.Once
 	parsed    *interpreter
-	malformed error        // about an item of Replies
-	written   sync.Map     // has the hash of each value that was sent
-	proven    atomic.Bool  // whether the description has passed a trial
-	lastID    atomic.Int64 // the latest value of {id}
+	malformed error       // about an item of Replies
+	written   sync.Map    // has the hash of each value that was sent
+	proven    atomic.Bool // whether the description has passed a trial
+
+	firstID, idCount atomic.Int64 // give the values of {id}
+	origin           *System      // if set, it numbers the requests of this one
 
 	cluster  atomic.Pointer[harness.Cluster] // of the latest trial
 	statusAt sync.Map                        // endpoint -> the endpoint of its status, for StatusPorts
@@ -260,8 +266,12 @@ func (s *System) Ready(ctx context.Context, endpoint string) error {
 		return hinted(err)
 	}
 
-	read, header := s.requestFor(linearizability.Operation{Kind: linearizability.Get, Key: "raftlab-ready"}, s.nextID())
-	resp, body, err := s.ask(ctx, endpoint, read, header)
+	if s.GRPC != nil { // a follower may refuse with any code
+		return hinted(s.server(endpoint, s.header(request{})).Answers(ctx))
+	}
+
+	read, header := s.newClient(nil, nil).requestFor(linearizability.Operation{Kind: linearizability.Get, Key: "raftlab-ready"})
+	resp, body, err := s.fetch(ctx, endpoint, read, header)
 	// A lower status, such as 404 or a redirect, also shows that the node is ready.
 	if err == nil && resp.StatusCode >= http.StatusInternalServerError {
 		err = fmt.Errorf("%s: %s: %.200s", s.Name(), resp.Status, body)

@@ -2,10 +2,10 @@ package httpkv
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"raftlab/internal/text/mask"
@@ -15,7 +15,7 @@ import (
 
 // reply is the answer of a node.
 type reply struct {
-	status int
+	status code
 	body   []byte
 }
 
@@ -31,41 +31,44 @@ func shown(text string) string {
 }
 
 func (r reply) String() string {
-	return shown(fmt.Sprintf("status %d %s", r.status, bytes.TrimSpace(r.body)))
+	return shown(fmt.Sprintf("status %v %s", r.status, bytes.TrimSpace(r.body)))
 }
 
 // isSuccess excludes 202 Accepted, which says that the request is not complete (RFC 9110, section 15.3.3).
-func (r reply) isSuccess() bool { return r.status < 300 && r.status != http.StatusAccepted }
+func (r reply) isSuccess() bool { return r.status.isPositive() && r.status != http.StatusAccepted }
 
-func (r reply) isRedirect() bool { return r.status >= 300 && r.status < 400 }
-
-func (r reply) isEmpty() bool { return len(bytes.TrimSpace(r.body)) == 0 }
+func (r reply) isEmpty() bool { return string(bytes.TrimSpace(r.body)) == r.status.emptyBody() }
 
 // item is a parsed item of Replies. It matches a reply with its status whose body has `has`, and none of `lacks`.
 type item struct {
 	meaning   meaning
 	written   string // as in the description
 	operation string // such as put or add; empty for all
-	status    int
+	status    code
 	text      string         // of `has`
 	has       *regexp.Regexp // nil for a bare status
 	lacks     []*regexp.Regexp
 }
 
-var itemForm = regexp.MustCompile(`(?s)^(?:(get|put|delete|cas|add|remove|member|learner|transfer) )?([2-5]\d\d)( .+)?$`)
+var itemForm = regexp.MustCompile(`(?s)^(?:(get|put|delete|cas|add|remove|member|learner|transfer) )?(\w+)( .+)?$`)
+
+var errNoCode = errors.New("the item has no status code")
 
 func parseItem(m meaning, written string) (item, error) {
 	parts := itemForm.FindStringSubmatch(written)
 	if parts == nil {
-		return item{}, fmt.Errorf(`%q must be a status code, with an optional operation before it and body text after it, such as 404 or "put 503 no leader"`, written)
+		return item{}, errNoCode
+	}
+	status, isValid := parseCode(parts[2])
+	if !isValid {
+		return item{}, errNoCode
 	}
 
-	it := item{meaning: m, written: written, operation: parts[1]}
-	it.status, _ = strconv.Atoi(parts[2]) // three digits
+	it := item{meaning: m, written: written, operation: parts[1], status: status}
 	texts := strings.Split(parts[3], " !")
 	it.text = strings.TrimSpace(texts[0])
-	if m == missing && it.status < 300 && parts[3] == "" { // it would match every value otherwise
-		it.text = "="
+	if m == missing && it.status.isPositive() && parts[3] == "" { // it would match every value otherwise
+		it.text = "=" + it.status.emptyBody()
 	}
 	if it.text != "" {
 		it.has = compileText(it.text)
@@ -74,8 +77,8 @@ func parseItem(m meaning, written string) (item, error) {
 		it.lacks = append(it.lacks, compileText(text))
 	}
 
-	if m == confirmed && it.status >= 300 {
-		return item{}, fmt.Errorf("%d cannot confirm a write", it.status)
+	if m == confirmed && !it.status.isPositive() {
+		return item{}, fmt.Errorf("%v cannot confirm a write", it.status)
 	}
 	return it, nil
 }
@@ -122,7 +125,7 @@ func (it item) appliesTo(operation string) bool {
 		return false
 	case it.meaning == mismatch:
 		return operation == "cas"
-	case it.meaning == missing && it.operation == "" && it.status < 300: // any reply to a write may lack a value
+	case it.meaning == missing && it.operation == "" && it.status.isPositive(): // any reply to a write may lack a value
 		return operation == "get"
 	case it.meaning == missing:
 		return operation == "get" || operation == "delete" || operation == "cas"

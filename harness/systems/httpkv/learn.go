@@ -146,7 +146,7 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 	if err != nil {
 		return err
 	}
-	if t.fits(again) && o.reply.status >= 300 { // a timeout, or an election
+	if t.fits(again) && !o.reply.status.isPositive() { // a timeout, or an election
 		return notServed(o.exchange)
 	}
 
@@ -160,20 +160,21 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 	}
 
 	m := o.means
-	if m == confirmed && o.reply.status >= 300 && o.isOptional {
+	if m == confirmed && !o.reply.status.isPositive() && o.isOptional {
 		m = missing
 	}
 	pattern := o.reply.pattern(*again.reply, t.nodes)
-	isStandard := o.reply.status == http.StatusNotFound && m == missing || o.reply.status == http.StatusPreconditionFailed && m == mismatch
+	isStandard := o.reply.status.isNotFound() && m == missing || o.reply.status == http.StatusPreconditionFailed && m == mismatch
 	sharesStatus := func(e exchange) bool { return e.reply != nil && e.reply.status == o.reply.status }
 	if isStandard && !slices.ContainsFunc(others, sharesStatus) {
 		pattern = fmt.Sprint(o.reply.status)
 	}
 
 	// A reply of nothing but data, such as an index, is a success only if the store is seen to refuse with another status.
-	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && put.reply.status >= 300 })
-	isTelling := isStandard || o.reply.isEmpty() || hasLiteral(pattern) || refusesByStatus || m == missing && strings.Contains(pattern, "null")
-	isFinal := o.reply.isSuccess() || m != confirmed && o.reply.status >= 400 && o.reply.status < 500
+	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && !put.reply.status.isPositive() })
+	isTelling := isStandard || o.reply.isEmpty() || hasLiteral(pattern) || refusesByStatus || m == missing && strings.Contains(pattern, "null") ||
+		o.reply.status.isGRPC() && zeroField.MatchString(pattern) // it has a place for an error, which is empty
+	isFinal := o.reply.isSuccess() || m != confirmed && o.reply.status.isAboutRequest()
 	prefix := operation + " "
 	if m == mismatch || operation == "get" { // these need none
 		prefix = ""

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/theory/jsonpath"
@@ -13,8 +14,12 @@ import (
 
 // Paths says where the replies of a store have their data. Each field is a JSONPath (RFC 9535) without the leading "$.", such as
 // "data.value", "items[0].value", "['last-index']", or "*" for the only field of an object. "." is the whole document.
+//
+// For a reply in plain text, a field is a regular expression between slashes, such as `/^term: (\d+)/`. It selects the first group of its
+// first match, and ^ and $ match at each line.
 type Paths struct {
-	Value string // in the reply to a get; by default, the body is the value
+	Value    string // in the reply to a get; by default, the body is the value
+	ClientID string // in the reply to System.Register
 
 	// These are in the status: see harness.Status. If Role is set, Term is required, and the lab reads only the fields that have a path.
 	// A role may also be a word such as StateLeader, true for the leader, or a key of System.Roles.
@@ -35,6 +40,27 @@ func (p Paths) ofStatus() []namedPath {
 	}
 }
 
+func isExpression(path string) bool {
+	return len(path) > 2 && strings.HasPrefix(path, "/") && strings.HasSuffix(path, "/")
+}
+
+func parseExpression(path string) (*regexp.Regexp, error) {
+	expression, err := regexp.Compile("(?m)" + path[1:len(path)-1])
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a regular expression: %s", path, strings.Replace(err.Error(), "(?m)", "", 1))
+	}
+	return expression, nil
+}
+
+func checkPath(path string) (err error) {
+	if isExpression(path) {
+		_, err = parseExpression(path)
+	} else {
+		_, err = parsePath(path)
+	}
+	return err
+}
+
 func parsePath(path string) (*jsonpath.Path, error) {
 	query := "$." + path
 	if path == "." {
@@ -45,21 +71,24 @@ func parsePath(path string) (*jsonpath.Path, error) {
 
 	parsed, err := jsonpath.Parse(query)
 	if err != nil {
-		return nil, fmt.Errorf("%q is not a path such as data.value, items[0] or ['last-index']: in %s: %w", path, query, err)
+		return nil, fmt.Errorf("%q is not a path such as data.value, items[0] or ['last-index'], or a /regular expression/: in %s: %w", path, query, err)
 	}
 	return parsed, nil
 }
 
-// document is a reply in JSON.
-type document struct{ root any }
+// document is the body of a reply. If it is no JSON, only a regular expression selects something in it.
+type document struct {
+	body   []byte
+	isJSON bool
+	root   any
+}
 
-// parseDocument returns a document in which no path selects anything if the body is no JSON.
 func parseDocument(body []byte) *document {
-	if !json.Valid(body) {
-		return nil
+	d := document{body: body, isJSON: json.Valid(body)}
+	if !d.isJSON {
+		return &d
 	}
 
-	var d document
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.UseNumber() // a float would round a large index
 	_ = decoder.Decode(&d.root)
@@ -67,11 +96,34 @@ func parseDocument(body []byte) *document {
 }
 
 func (d *document) selected(path string) []any {
+	if isExpression(path) {
+		return d.matched(path)
+	}
+
 	parsed, err := parsePath(path)
-	if d == nil || err != nil { // Validate reports the error
+	if !d.isJSON || err != nil { // Validate reports the error
 		return nil
 	}
 	return parsed.Select(d.root)
+}
+
+// matched returns the first group of a regular expression, or without one, all that it matches.
+func (d *document) matched(path string) []any {
+	expression, err := parseExpression(path)
+	if err != nil { // Validate reports the error
+		return nil
+	}
+	groups := expression.FindSubmatch(bytes.ReplaceAll(d.body, []byte("\r\n"), []byte("\n")))
+	if groups == nil {
+		return nil
+	}
+	return []any{string(groups[min(1, len(groups)-1)])}
+}
+
+func (d *document) number(path string) (_ int64, isValid bool) {
+	text, _ := d.text(path)
+	number, err := strconv.ParseInt(text, 10, 64)
+	return number, err == nil
 }
 
 // text returns what the path selects, if that is one string, number or truth value. For null, the text is empty.
@@ -97,7 +149,7 @@ var (
 
 // pathTo returns the first path, in alphabetical order, at which the document has this string. It is empty if there is none.
 func (d *document) pathTo(value string) string {
-	if d == nil {
+	if !d.isJSON {
 		return ""
 	}
 	if d.root == value {

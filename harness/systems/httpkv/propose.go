@@ -16,7 +16,7 @@ import (
 // This file turns observed replies into lines for a description. A proposed item is as narrow as the replies allow, because an item that
 // is too narrow leads to a question, while one that is too wide leads to a wrong verdict.
 
-// Line is a field of a description, by its name below http in a compose file, with one or more values.
+// Line is a field of a description, by its name below http or grpc in a compose file, with one or more values.
 type Line struct {
 	Field  string
 	Values []string
@@ -44,7 +44,8 @@ func (s *System) lineWith(m meaning, more ...string) Line {
 
 // Incomplete is the error of a description that lacks lines which the replies of the store have settled.
 type Incomplete struct {
-	Lines []Line // each takes the place of its field
+	Lines []Line   // each takes the place of its field
+	Notes []string // what else a user should know about them
 
 	store    *System
 	evidence []string
@@ -72,8 +73,13 @@ func (e *Incomplete) Error() string {
 	for _, line := range e.Lines {
 		lines = append(lines, line.String())
 	}
-	return e.store.wrong(e.Lines[0].Field, "the description does not say what these replies mean: %s · run %s init, or add this under http: %s",
-		strings.Join(e.evidence, " · "), ownname.Command(), strings.Join(lines, " · ")).Error()
+
+	lack := "does not say what these replies mean: " + strings.Join(e.evidence, " · ")
+	if e.store.lacksRequests() {
+		lack = "has no requests"
+	}
+	return e.store.wrong(e.Lines[0].Field, "the description %s · run %s init, or add this under %s: %s",
+		lack, ownname.Command(), e.store.protocol(), strings.Join(lines, " · ")).Error()
 }
 
 var (
@@ -84,8 +90,9 @@ var (
 	// afterFailover matches the JSON fields that a failover changes, although they are constant during a trial.
 	afterFailover = regexp.MustCompile(`(?i)("\w*(?:term|leader_?(?:id|addr\w*|hint)?)"\s*:\s*)(?:(")[^"]+(")|\d+)`)
 	constantField = regexp.MustCompile(`"(\w+)": ?(true|"[A-Za-z_ ]+")`)
+	zeroField     = regexp.MustCompile(`"\w+":(""|null|0\b|"0")`)
 	// withoutLiteral matches all that a pattern has besides its constant values.
-	withoutLiteral = regexp.MustCompile(`^\d+|"[^"]*"\s*:|null|[\s"*=,{}\[\]]`)
+	withoutLiteral = regexp.MustCompile(`^\w+|"[^"]*"\s*:|null|[\s"*=,{}\[\]]`)
 )
 
 // text returns the body in one line. The stars that hide a secret match it as a wildcard.
@@ -154,7 +161,7 @@ func (r reply) taskPattern(nodes []string) string {
 	d := parseDocument(r.body)
 	for _, field := range constantField.FindAllStringSubmatch(r.text(), -1) {
 		if value, _ := d.text(field[1]); value == strings.Trim(field[2], `"`) {
-			return fmt.Sprintf("%d %s", r.status, field[0])
+			return fmt.Sprintf("%v %s", r.status, field[0])
 		}
 	}
 	return r.loosePattern(nodes)
@@ -164,12 +171,19 @@ func namesNode(found string, nodes []string) bool {
 	return slices.Contains(nodes, found) || strings.ContainsAny(found, ".:/") && digit.MatchString(found)
 }
 
-func patternOf(status int, text string) string {
-	text = strings.ReplaceAll(afterFailover.ReplaceAllString(text, "$1$2*$3"), " !", " *")
-	if !strings.HasPrefix(text, "{") { // "stored" is a part of "not stored"
+func patternOf(status code, text string) string {
+	text = afterFailover.ReplaceAllStringFunc(text, func(field string) string {
+		if status.isGRPC() && zeroField.MatchString(field) { // the store has left the field out
+			return field
+		}
+		return afterFailover.ReplaceAllString(field, "$1$2*$3")
+	})
+
+	text = strings.ReplaceAll(text, " !", " *")
+	if !strings.HasPrefix(text, "{") || text == status.emptyBody() { // "stored" is a part of "not stored"
 		text = "=" + text
 	}
-	return fmt.Sprintf("%d %s", status, text)
+	return fmt.Sprintf("%v %s", status, text)
 }
 
 // hasLiteral reports whether a pattern has a constant besides the names of its fields, so that a refusal can differ from it.

@@ -3,6 +3,7 @@ package httpkv
 import (
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,9 @@ type Replies struct {
 	NotExecuted []string
 	// Unknown means that a write may or may not take effect. It is needed only for a 2xx.
 	Unknown []string
+	// Follower is the refusal of a node that is not the leader. It declares that only the leader serves, so that no run waits for the others.
+	// The outcome of a write is unknown unless NotExecuted matches too, because a deposed leader may refuse a write that is in its log.
+	Follower []string
 
 	Base64 bool // the reply to a get has its value in standard Base64
 }
@@ -48,9 +52,10 @@ const (
 	mismatch    meaning = "mismatch"
 	notExecuted meaning = "not-executed"
 	unknown     meaning = "unknown"
+	follower    meaning = "follower"
 )
 
-var meanings = []meaning{confirmed, missing, mismatch, notExecuted, unknown}
+var meanings = []meaning{confirmed, missing, mismatch, notExecuted, unknown, follower}
 
 // in returns what a meaning amounts to for an operation. Meanings that amount to the same do not contradict each other.
 func (m meaning) in(operation string) meaning {
@@ -59,14 +64,27 @@ func (m meaning) in(operation string) meaning {
 		return mismatch
 	case m == missing:
 		return confirmed
-	case m == unknown && operation == "get":
+	case (m == unknown || m == follower) && operation == "get":
 		return notExecuted
+	case m == follower:
+		return unknown
 	}
 	return m
 }
 
+// contradicts reports whether one reply cannot have both meanings. A follower's refusal may be either unknown or not executed.
+func (m meaning) contradicts(other meaning, operation string) bool {
+	isCompatible := m == follower && other == notExecuted || m == notExecuted && other == follower
+	return m.in(operation) != other.in(operation) && !isCompatible
+}
+
+// isRefusal reports whether the node has not served the request.
+func (m meaning) isRefusal() bool { return m == notExecuted || m == unknown || m == follower }
+
 func (r *Replies) items(m meaning) []string {
-	return map[meaning][]string{confirmed: r.Confirmed, missing: r.Missing, mismatch: r.Mismatch, notExecuted: r.NotExecuted, unknown: r.Unknown}[m]
+	return map[meaning][]string{
+		confirmed: r.Confirmed, missing: r.Missing, mismatch: r.Mismatch, notExecuted: r.NotExecuted, unknown: r.Unknown, follower: r.Follower,
+	}[m]
 }
 
 // emptySuccess is the item of a reply that needs none.
@@ -92,6 +110,10 @@ func (s *System) newInterpreter() (*interpreter, error) {
 	for _, m := range meanings {
 		for _, written := range replies.items(m) {
 			it, err := parseItem(m, written)
+			if errors.Is(err, errNoCode) || err == nil && it.status.isGRPC() != (s.GRPC != nil) {
+				err = fmt.Errorf("%q must be a status code, with an optional operation before it and body text after it, such as %s", written,
+					s.example(`404 or "put 503 no leader"`, `NOT_FOUND or "put OK WRONG_LEADER"`))
+			}
 			if err != nil {
 				return in, s.wrong(string(m), "%v", err)
 			}
@@ -113,7 +135,7 @@ func (in *interpreter) match(operation string, got reply) (item, error) {
 	for _, it := range in.items {
 		switch {
 		case !it.appliesTo(operation) || !it.matches(got):
-		case found.meaning != undeclared && found.meaning.in(operation) != it.meaning.in(operation):
+		case found.meaning != undeclared && found.meaning.contradicts(it.meaning, operation):
 			return item{}, in.twoMeanings(found, it, fmt.Sprintf("this reply to a %s matches both: %s", operation, got))
 		case found.meaning == undeclared || it.meaning == missing: // a read of a missing key is a successful read too
 			found = it
@@ -157,7 +179,7 @@ func (s *System) checkReplies() error {
 		for _, wide := range in.items {
 			contradicts := func(kind linearizability.Kind) bool {
 				operation := string(kind)
-				return wide.appliesTo(operation) && narrow.appliesTo(operation) && wide.meaning.in(operation) != narrow.meaning.in(operation)
+				return wide.appliesTo(operation) && narrow.appliesTo(operation) && wide.meaning.contradicts(narrow.meaning, operation)
 			}
 			covers := wide.matches(example) && len(wide.lacks) == 0 && !strings.HasPrefix(wide.text, "=")
 			if covers && slices.ContainsFunc(s.Kinds(), contradicts) {

@@ -1,6 +1,7 @@
 package httpkv
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -11,7 +12,7 @@ import (
 	"strings"
 )
 
-// This file turns a line such as `PUT /kv/{key} {value}` into a request.
+// This file turns a line such as `PUT /kv/{key} {value}` or `KV/Get {"key":"{key}"}` into a request.
 
 // IfMatch is the request of a cas that is a put with the header If-Match. The replies of the store must then contain an ETag.
 const IfMatch = "If-Match"
@@ -22,12 +23,14 @@ const (
 	textType = "text/plain"
 )
 
+// request is a gRPC call if it has no path. Its method is then a name such as KV/Get.
 type request struct {
 	method, path, body string
 }
 
 var (
 	requestLine = regexp.MustCompile(`(?s)^([A-Z]+) +(/\S*)\s*(.*)$`)
+	callLine    = regexp.MustCompile(`(?s)^/?([\w.]+/\w+)\s*(\{.*)?$`)
 	jsonStart   = regexp.MustCompile(`^(\{\s*["}]|\[|")`)
 	// numeric matches the placeholders that may stand in JSON without quotes.
 	numeric = regexp.MustCompile(`\{(id|client|number|port|port2)\}`)
@@ -35,6 +38,10 @@ var (
 
 // parseRequest returns the zero value for a line that checkRequest refuses.
 func parseRequest(line string) request {
+	if parts := callLine.FindStringSubmatch(line); parts != nil {
+		return request{method: parts[1], body: cmp.Or(parts[2], "{}")}
+	}
+
 	parts := requestLine.FindStringSubmatch(line)
 	if parts == nil {
 		return request{}
@@ -45,7 +52,7 @@ func parseRequest(line string) request {
 // inBase64 returns {key64} for {key}.
 func inBase64(name string) string { return strings.TrimSuffix(name, "}") + "64}" }
 
-var nextRequest = regexp.MustCompile(`\n([A-Z]+ +/)`)
+var nextRequest = regexp.MustCompile(`\n([A-Z]+ +/|[\w.]+/\w+\s*\{)`)
 
 // requestsOf returns the requests of a task. A body may have line breaks of its own.
 func requestsOf(task string) []string {
@@ -53,21 +60,21 @@ func requestsOf(task string) []string {
 }
 
 // checkRequest returns an error unless the line is a request with all the required placeholders, and perhaps the optional ones.
-func checkRequest(line, example string, required, optional []string) error {
+func (s *System) checkRequest(line, example string, required, optional []string) error {
 	r := parseRequest(line)
-	if r.method == "" {
-		return fmt.Errorf("%q must be a request such as %q", line, example)
+	if r.method == "" || r.isCall() != (s.GRPC != nil) {
+		return fmt.Errorf("%s must be a request such as %s", quoted(line), quoted(example))
 	}
 	if err := checkPlaceholders(line, slices.Concat(required, optional)); err != nil {
 		return err
 	}
 	for _, name := range required {
 		if !strings.Contains(line, name) && !strings.Contains(line, inBase64(name)) {
-			return fmt.Errorf("%q is missing %s; write a request such as %q", line, name, example)
+			return fmt.Errorf("%s is missing %s; write a request such as %s", quoted(line), name, quoted(example))
 		}
 	}
 
-	if _, err := url.ParseRequestURI(r.path); err != nil {
+	if _, err := url.ParseRequestURI(r.path); err != nil && !r.isCall() {
 		return fmt.Errorf("%q has no valid path: %w", line, errors.Unwrap(err))
 	}
 	if r.contentType() == jsonType && !json.Valid([]byte(numeric.ReplaceAllString(r.body, "1"))) {
@@ -76,12 +83,22 @@ func checkRequest(line, example string, required, optional []string) error {
 	return nil
 }
 
+// example returns the one of two examples that fits the transport.
+func (s *System) example(ofHTTP, ofGRPC string) string {
+	if s.GRPC != nil {
+		return ofGRPC
+	}
+	return ofHTTP
+}
+
+func (r request) isCall() bool { return r.path == "" }
+
 // contentType must see the body before its placeholders are filled, because a value may look like JSON or like a form.
 func (r request) contentType() string {
 	switch {
 	case r.body == "":
 		return ""
-	case jsonStart.MatchString(r.body):
+	case r.isCall() || jsonStart.MatchString(r.body):
 		return jsonType
 	case strings.Contains(r.body, "="):
 		return formType
@@ -131,4 +148,4 @@ func escapeJSON(text string) string {
 	return string(quoted[1 : len(quoted)-1])
 }
 
-func (r request) String() string { return shown(r.method + " " + r.path + " " + r.body) }
+func (r request) String() string { return shown(strings.TrimSpace(r.method+" "+r.path) + " " + r.body) }

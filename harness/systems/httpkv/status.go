@@ -51,8 +51,8 @@ func (i inspector) Inspect(ctx context.Context, endpoint string) (harness.Status
 	if err != nil {
 		return harness.Status{}, err
 	}
-	if got.status >= 300 {
-		return harness.Status{}, s.wrong("status", "GET %s: %s", s.StatusPath, got)
+	if !got.status.isPositive() {
+		return harness.Status{}, s.wrong("status", "%s: %s", s.statusRequest(), got)
 	}
 
 	status, err := s.readStatus(*got)
@@ -73,12 +73,19 @@ func (s *System) askStatus(ctx context.Context, endpoint string) (*reply, error)
 		return nil, err
 	}
 
-	resp, body, err := s.ask(ctx, target, request{method: http.MethodGet, path: s.StatusPath}, s.header(request{}))
+	r := s.statusRequest()
+	got, err := s.ask(ctx, target, r, r, s.header(request{}))
 	if err != nil {
 		s.statusAt.Delete(endpoint) // a restart can change a published port
-		return nil, err
 	}
-	return &reply{resp.StatusCode, body}, nil
+	return got, err
+}
+
+func (s *System) statusRequest() request {
+	if s.GRPC != nil {
+		return parseRequest(s.StatusPath)
+	}
+	return request{method: http.MethodGet, path: s.StatusPath}
 }
 
 // portFinder is a cluster whose nodes may have their ports published elsewhere.
@@ -171,9 +178,9 @@ func (s *System) statusIn(body []byte) (status harness.Status, found []string) {
 				status.Vote = new("")
 			}
 		default:
-			number, err := strconv.ParseInt(text, 10, 64)
+			var number int64
+			number, fits = d.number(field.path)
 			*numbers[field.name] = uint64(max(0, number)) // an empty log may have the index -1
-			fits = err == nil
 		}
 		if fits {
 			found = append(found, field.name)
@@ -182,8 +189,8 @@ func (s *System) statusIn(body []byte) (status harness.Status, found []string) {
 	return status, found
 }
 
-// rolePrefix matches the beginning of StateLeader and Role.LEADER.
-var rolePrefix = regexp.MustCompile(`^state|.*\.`)
+// rolePrefix matches the beginning of StateLeader, NODE_STATE_LEADER and Role.LEADER.
+var rolePrefix = regexp.MustCompile(`^\w*(state|role)_|^state|.*\.`)
 
 func roleOf(text string) string {
 	switch text {

@@ -187,7 +187,10 @@ func initialised(ctx context.Context, declared httpkv.Replies, c twoNodes) (*htt
 			return store, err
 		}
 
-		lists := map[string]*[]string{"confirmed": &declared.Confirmed, "missing": &declared.Missing, "mismatch": &declared.Mismatch, "not-executed": &declared.NotExecuted}
+		lists := map[string]*[]string{
+			"confirmed": &declared.Confirmed, "missing": &declared.Missing, "mismatch": &declared.Mismatch, "not-executed": &declared.NotExecuted,
+			"follower": &declared.Follower,
+		}
 		for _, line := range lacking.Lines {
 			switch line.Field {
 			case "value":

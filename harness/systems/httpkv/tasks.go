@@ -51,9 +51,13 @@ func nodePlaceholders() (names []string) {
 	return names
 }
 
-// voterPath needs no escapes, because the name of a host has no quotes.
+// voterPath escapes nothing in a JSONPath, because the name of a host has no quotes.
 func (s *System) voterPath(node harness.Node) string {
-	return strings.NewReplacer(valuesOf(node)...).Replace(s.Paths.Voter)
+	pairs := valuesOf(node)
+	for i := 1; i < len(pairs) && isExpression(s.Paths.Voter); i += 2 {
+		pairs[i] = regexp.QuoteMeta(pairs[i])
+	}
+	return strings.NewReplacer(pairs...).Replace(s.Paths.Voter)
 }
 
 func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness.Task, node, other string) error {
@@ -73,7 +77,7 @@ func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness
 
 	status, err := s.askMember(ctx, c, node, nodes[i])
 	// In some stores only the leader knows the members, but a leader cannot witness its own removal.
-	if err != nil && status != 0 && status != http.StatusNotFound {
+	if err != nil && status != 0 && !status.isNotFound() {
 		if leader := s.leader(ctx, c); leader != "" && leader != node {
 			node = leader
 			_, err = s.askMember(ctx, c, node, nodes[i])
@@ -85,8 +89,8 @@ func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness
 
 	status, err = s.askMember(ctx, c, node, stranger)
 	if err == nil {
-		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must return 404 in that case, or you must set a voter path",
-			harness.ErrUnsupported, mask.Text(s.Tasks[t]))
+		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must return %s in that case, or you must set a voter path",
+			harness.ErrUnsupported, mask.Text(s.Tasks[t]), s.example("404", "NOT_FOUND"))
 	}
 	s.refusesStrangers.Store(status != 0)
 	return nil
@@ -101,6 +105,11 @@ func (s *System) send(ctx context.Context, c harness.Cluster, line, node string,
 		return r, nil, err
 	}
 
+	if s.GRPC != nil {
+		got, err := s.ask(ctx, endpoint, form, r, s.header(form))
+		return r, got, err
+	}
+
 	target := "http://" + endpoint + r.path
 	for redirects := 0; ; redirects++ {
 		resp, body, err := s.sender().Fetch(ctx, r.method, target, s.header(form), []byte(r.body))
@@ -108,8 +117,8 @@ func (s *System) send(ctx context.Context, c harness.Cluster, line, node string,
 			return r, nil, fmt.Errorf("%s: %w", r, err)
 		}
 
-		got := &reply{resp.StatusCode, body}
-		if !got.isRedirect() || redirects == redirectsMax {
+		got := &reply{code(resp.StatusCode), body}
+		if !got.status.isRedirect() || redirects == redirectsMax {
 			return r, got, nil
 		}
 		target, err = s.follow(ctx, resp, target)
@@ -121,7 +130,7 @@ func (s *System) send(ctx context.Context, c harness.Cluster, line, node string,
 
 // meaningOfTask returns the item that matches the reply to a task.
 func (s *System) meaningOfTask(t harness.Task, got reply) item {
-	if s.Replies == nil && got.status < 300 {
+	if s.Replies == nil && got.status.isPositive() {
 		return item{meaning: confirmed}
 	}
 
@@ -133,7 +142,7 @@ func (s *System) meaningOfTask(t harness.Task, got reply) item {
 }
 
 // askMember returns nil if `other` is a voter. The status is zero if there was no reply, and 404 if a list lacks the node.
-func (s *System) askMember(ctx context.Context, c harness.Cluster, node string, other harness.Node) (status int, err error) {
+func (s *System) askMember(ctx context.Context, c harness.Cluster, node string, other harness.Node) (status code, err error) {
 	r, got, err := s.send(ctx, c, s.Tasks[harness.MemberTask], node, other)
 	if got == nil {
 		return 0, err
@@ -147,7 +156,7 @@ func (s *System) askMember(ctx context.Context, c harness.Cluster, node string, 
 		return got.status, nil // the list may have an error about another member
 	}
 	m := s.meaningOfTask(harness.MemberTask, *got).meaning
-	if !got.isSuccess() || m == notExecuted || m == unknown {
+	if !got.isSuccess() || m.isRefusal() {
 		return got.status, taskError(r, *got, m)
 	}
 	if isList {
@@ -187,11 +196,11 @@ func (s *System) change(ctx context.Context, c harness.Cluster, t harness.Task, 
 func taskError(r request, got reply, m meaning) error {
 	err := fmt.Errorf("%s: %s", r, got)
 	switch {
-	case got.status == http.StatusMethodNotAllowed || got.status == http.StatusNotImplemented:
+	case got.status.isUnsupported():
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
 	case m == notExecuted:
 		return refusedTask{err}
-	case m == undeclared && got.status < 300:
+	case m == undeclared && got.status.isPositive():
 		return fmt.Errorf("%w (this reply is not listed in confirmed)", err)
 	}
 	return err

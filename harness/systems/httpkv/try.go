@@ -30,7 +30,7 @@ var ErrNotServed = errors.New("the request was not served")
 func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, err error) {
 	t := s.newTrial(c)
 	t.isThorough = true
-	if err := t.run(ctx, t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus, t.tryMember); err != nil {
+	if err := t.run(ctx, append(t.steps(), t.tryMember)...); err != nil {
 		return nil, err
 	}
 	if t.loss != nil {
@@ -48,12 +48,7 @@ func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Dur
 	for began := time.Now(); isDescribed && !s.proven.Load(); {
 		t := s.newTrial(c)
 		t.history = history
-		steps := []func(context.Context) error{t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus}
-		if s.Replies == nil {
-			steps = steps[len(steps)-1:]
-		}
-
-		err := t.run(ctx, steps...)
+		err := t.run(ctx, t.steps()...)
 		if history == nil {
 			s.interpreter().doubts.noteLoss(t.loss)
 		}
@@ -66,7 +61,7 @@ func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Dur
 		case err == nil:
 		case ctx.Err() != nil || errors.Is(err, ErrNotServed) && isLate: // the run explains a cluster that serves nobody
 			return false
-		case isLate || errors.As(err, new(*Incomplete)):
+		case isLate || errors.As(err, new(*Incomplete)) || errors.As(err, new(misfit)):
 			s.interpreter().doubts.raise(err)
 			return false
 		default:
@@ -112,6 +107,17 @@ func (s *System) newTrial(c harness.Cluster) *trial {
 
 	in, _ := s.newInterpreter() // Validate has reported the error
 	return &trial{interpreter: in, cluster: c, nodes: control.Names(c), client: s.newClient(s.sender(), in), lacking: Incomplete{store: s}}
+}
+
+// steps returns what Try and Prove have in common.
+func (t *trial) steps() []func(context.Context) error {
+	switch {
+	case t.store.Replies == nil:
+		return []func(context.Context) error{t.tryStatus}
+	case t.store.lacksRequests():
+		return []func(context.Context) error{t.discover}
+	}
+	return []func(context.Context) error{t.findMethods, t.register, t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus}
 }
 
 func (t *trial) run(ctx context.Context, steps ...func(context.Context) error) error {
@@ -241,7 +247,7 @@ func (t *trial) mayLackLeader(e exchange) bool {
 	}
 	m := t.meaningOf(e)
 	speaksOfLeader := m == undeclared && noLeader.Match(e.reply.body)
-	return m == notExecuted || m == unknown || speaksOfLeader
+	return m.isRefusal() || speaksOfLeader
 }
 
 func notServed(e exchange) error { return fmt.Errorf("%w · %s", ErrNotServed, e) }
@@ -260,7 +266,7 @@ func (t *trial) findWriter(ctx context.Context) error {
 	for _, node := range t.nodes {
 		put := t.write(ctx, node, linearizability.Put, t.newKey(), "")
 		t.puts = append(t.puts, put)
-		if put.reply != nil && put.reply.status < 300 && put.Outcome != linearizability.Failed {
+		if put.reply != nil && put.reply.status.isPositive() && put.Outcome != linearizability.Failed {
 			candidates = append(candidates, put)
 		}
 	}
@@ -284,6 +290,9 @@ func (t *trial) findWriter(ctx context.Context) error {
 		if t.mayLackLeader(t.read) {
 			return notServed(t.read)
 		}
+		if t.store.GRPC != nil && t.meaningOf(t.put) == undeclared { // most gRPC stores refuse with an OK
+			return fmt.Errorf("%w · %s", notServed(t.put), t.read)
+		}
 		t.noteLoss(t.put, t.read)
 		return t.store.wrong("get", "no node returns the value that was just written: either one of these requests is wrong, "+
 			"or the store doesn't apply its writes (see the node logs) · %s · %s", t.put, t.read)
@@ -291,18 +300,12 @@ func (t *trial) findWriter(ctx context.Context) error {
 
 	// Only the leader may look at the request, while its followers refuse any.
 	isWrong := func(put exchange) bool {
-		return !t.mayLackLeader(put) && slices.Contains(wrongRequest, put.reply.status)
+		return !t.mayLackLeader(put) && put.reply.status.isWrongRequest()
 	}
 	if i := slices.IndexFunc(t.puts, isWrong); i >= 0 {
 		return t.store.wrong("put", "no node confirms a put · %s", t.puts[i])
 	}
 	return notServed(t.puts[0])
-}
-
-// wrongRequest has the status codes that no wait will change.
-var wrongRequest = []int{
-	http.StatusBadRequest, http.StatusUnauthorized, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusUnsupportedMediaType,
-	http.StatusUnprocessableEntity, http.StatusNotImplemented,
 }
 
 // findValue finds the place and the encoding of the value in the reply to a get.
@@ -332,7 +335,7 @@ func (t *trial) findValue() error {
 
 	if _, decoded := t.valueIn(got); decoded != t.put.op.Value {
 		return t.store.wrong("value", "%s is neither the whole body nor a JSON string in the declared encoding; "+
-			"any other form needs a client program (%s init --language) · %s", t.put.op.Value, ownname.Command(), t.read)
+			"select it with a /regular expression/, or use a client program (%s init --language) · %s", t.put.op.Value, ownname.Command(), t.read)
 	}
 	return nil
 }
@@ -345,6 +348,7 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 			continue
 		}
 
+		t.learnFollower(ctx, put)
 		m := t.meaningOf(put)
 		isUnlike := put.reply.shape("") != t.put.reply.shape("") || len(t.lacking.Lines) > 0
 		if m == confirmed && !t.tookEffect(ctx, put) {
@@ -366,19 +370,20 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 		status := put.reply.status
 		if m == undeclared && (status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect) {
 			t.learn(notExecuted, fmt.Sprint(status), put, false)
-		} else if m == undeclared && (unsettled == nil || status < 300) {
+		} else if m == undeclared && (unsettled == nil || status.isPositive()) || m == follower && unsettled == nil {
 			unsettled = &put
 		}
 	}
 
-	if unsettled != nil && unsettled.reply.status < 300 && len(t.lacking.Lines) == 0 && t.isThorough { // a run asks at its end
+	mayHideLoss := unsettled != nil && unsettled.reply.status.isPositive() && t.meaningOf(*unsettled) == undeclared
+	if mayHideLoss && len(t.lacking.Lines) == 0 && t.isThorough { // a run asks at its end
 		return t.askAboutWrite(*unsettled)
 	}
 
 	// No trial can show that a write will never take effect: a deposed leader may give the same reply for a write in its log.
 	if unsettled != nil {
 		t.notes = append(t.notes, fmt.Sprintf("the outcome of this put counts as unknown · %s · if this reply guarantees that the write never takes effect, "+
-			"declare it and the lab will check that too: %s", unsettled, t.store.lineWith(notExecuted, unsettled.reply.loosePattern(t.nodes))))
+			"declare it and the lab will check that too: %s", unsettled, t.store.lineWith(notExecuted, t.refusalPattern(*unsettled.reply))))
 	}
 	return t.doubts.raised()
 }
@@ -388,8 +393,8 @@ func (t *trial) askAboutWrite(put exchange) error {
 	s := t.store
 	pattern := put.reply.loosePattern(t.nodes)
 	wide := t.wideItems(undeclaredReply{reply: *put.reply, operation: "put", pattern: pattern})
-	return s.wrong(string(confirmed), "a put got an undeclared 2xx, which may hide a lost write: %s · if the write is committed, write %s · "+
-		"if it never takes effect, write %s · if it may or may not, write %s", put.reply,
+	return s.wrong(string(confirmed), "a put got an undeclared %s, which may hide a lost write: %s · if the write is committed, write %s · "+
+		"if it never takes effect, write %s · if it may or may not, write %s", s.example("2xx", "OK"), put.reply,
 		s.lineWith(confirmed, "put "+pattern), s.lineWith(notExecuted, pattern), s.lineWith(unknown, wide...))
 }
 
@@ -408,7 +413,7 @@ func (t *trial) ambiguous(refusal, genuine exchange, what string) error {
 func (t *trial) tryRefusals(ctx context.Context, put exchange) error {
 	for _, kind := range []linearizability.Kind{linearizability.CAS, linearizability.Delete} {
 		genuine := slices.IndexFunc(t.observed, func(o observation) bool { return o.op.Kind == kind })
-		refusesByStatus := put.Outcome == linearizability.Failed && put.reply.status >= 500
+		refusesByStatus := put.Outcome == linearizability.Failed && put.reply.status.isAboutServer()
 		if genuine < 0 || refusesByStatus {
 			continue
 		}
@@ -440,7 +445,7 @@ func (t *trial) tryReads(ctx context.Context, put exchange) error {
 	}
 
 	// A node that refuses writes with a 2xx may refuse reads in the same way. In JSON, a refusal does not look like a read.
-	refusesWith2xx := t.meaningOf(put) != confirmed && put.reply.status < 300
+	refusesWith2xx := t.meaningOf(put) != confirmed && put.reply.status.isPositive()
 	raw, _ := t.valueIn(*t.read.reply)
 	isUnlike := t.valuePath == "" || read.reply.shape("") != t.read.reply.shape(raw)
 	if m == undeclared && read.reply.isSuccess() && refusesWith2xx && isUnlike {
@@ -502,7 +507,7 @@ func (t *trial) askStatus(ctx context.Context, node string) exchange {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 
-	e := exchange{node: node, request: "GET " + t.store.StatusPath}
+	e := exchange{node: node, request: t.store.statusRequest().String()}
 	endpoint, err := t.cluster.Endpoint(ctx, node)
 	if err == nil {
 		e.reply, err = t.store.askStatus(ctx, endpoint)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/harness"
@@ -26,8 +27,8 @@ var (
 // Validate returns an error if a field has a wrong form, or a placeholder that does not exist. It also returns one if the replies so far
 // do not fit the fields, for example because they have nothing at a path, or no ETag for a cas.
 func (s *System) Validate() error {
-	return cmp.Or(s.checkArguments(), s.checkRequests(), s.checkHeaders(), s.checkStatus(), s.checkTasks(), s.checkPaths(), s.checkReplies(),
-		s.checkETags(), s.interpreter().doubts.raised())
+	return cmp.Or(s.checkArguments(), s.checkRequests(), s.checkHeaders(), s.checkStatus(), s.checkTasks(), s.checkRegistration(),
+		s.checkPaths(), s.checkGRPC(), s.checkReplies(), s.checkETags(), s.interpreter().doubts.raised())
 }
 
 // Err keeps a run from passing if its replies show that Replies is wrong or incomplete. Some replies come only under faults.
@@ -46,6 +47,14 @@ func (s *System) wrong(field, format string, args ...any) error {
 	return errors.New(mask.Text(fmt.Sprintf("%s: %s: %s", cmp.Or(s.Places[field], s.Name()), field, fmt.Sprintf(format, args...))))
 }
 
+// quoted leaves the quotes of JSON as they are, so that a user can copy the text.
+func quoted(text string) string {
+	if strings.Contains(text, `"`) {
+		return "'" + text + "'"
+	}
+	return strconv.Quote(text)
+}
+
 func checkPlaceholders(text string, known []string) error {
 	return checkFound(text, placeholder, known)
 }
@@ -54,9 +63,9 @@ func checkFound(text string, form *regexp.Regexp, known []string) error {
 	for _, found := range form.FindAllString(text, -1) {
 		switch {
 		case len(known) == 0:
-			return fmt.Errorf("%q contains %s, but placeholders are not allowed here", text, found)
+			return fmt.Errorf("%s contains %s, but placeholders are not allowed here", quoted(text), found)
 		case !slices.Contains(known, found):
-			return fmt.Errorf("%q contains the unknown placeholder %s; %s", text, found, suggest.Hint(found, known, ""))
+			return fmt.Errorf("%s contains the unknown placeholder %s; %s", quoted(text), found, suggest.Hint(found, known, ""))
 		}
 	}
 	return nil
@@ -89,12 +98,14 @@ func (s *System) checkArguments() error {
 	return nil
 }
 
-// requestForms has an example for each key of Requests. A request needs all placeholders of its example.
-var requestForms = map[linearizability.Kind]string{
-	linearizability.Get:    "GET /kv/{key}",
-	linearizability.Put:    "PUT /kv/{key} {value}",
-	linearizability.Delete: "DELETE /kv/{key}",
-	linearizability.CAS:    "PUT /kv/{key}?expect={expect} {value}",
+// requestForm returns an example for a key of Requests, and otherwise an empty string. A request needs all placeholders of its example.
+func (s *System) requestForm(kind linearizability.Kind) string {
+	return map[linearizability.Kind]string{
+		linearizability.Get:    s.example("GET /kv/{key}", `KV/Get {"key":"{key}"}`),
+		linearizability.Put:    s.example("PUT /kv/{key} {value}", `KV/Put {"key":"{key}","value":"{value}"}`),
+		linearizability.Delete: s.example("DELETE /kv/{key}", `KV/Delete {"key":"{key}"}`),
+		linearizability.CAS:    s.example("PUT /kv/{key}?expect={expect} {value}", `KV/Swap {"key":"{key}","old":"{expect}","new":"{value}"}`),
+	}[kind]
 }
 
 func (s *System) checkRequests() error {
@@ -106,27 +117,27 @@ func (s *System) checkRequests() error {
 	}
 
 	for _, kind := range slices.Sorted(maps.Keys(s.Requests)) {
-		example, known := requestForms[kind]
-		if !known {
+		example := s.requestForm(kind)
+		if example == "" {
 			return fmt.Errorf("%s: Requests has the key %q, which is none of get, put, delete and cas", s.Name(), kind)
 		}
-		if kind == linearizability.CAS && s.Requests[kind] == IfMatch {
+		if s.Requests[kind] == "" || kind == linearizability.CAS && s.usesETags() {
 			continue
 		}
 
 		required := placeholder.FindAllString(example, -1)
-		optional := []string{"{id}", "{client}"}
+		optional := []string{"{id}", "{client}", "{id64}", "{client64}"}
 		for _, name := range required {
 			optional = append(optional, inBase64(name))
 		}
-		if err := checkRequest(s.Requests[kind], example, required, optional); err != nil {
+		if err := s.checkRequest(s.Requests[kind], example, required, optional); err != nil {
 			return s.wrong(string(kind), "%v", err)
 		}
 	}
 
 	for _, kind := range []linearizability.Kind{linearizability.Get, linearizability.Put} {
 		if s.Requests[kind] == "" {
-			return s.wrong(string(kind), "this request is required, such as %q", requestForms[kind])
+			return s.wrong(string(kind), "this request is required, such as %s", quoted(s.requestForm(kind)))
 		}
 	}
 	return nil
@@ -159,7 +170,7 @@ func (s *System) checkStatus() error {
 		switch {
 		case field.path == "":
 		case s.StatusPath == "":
-			return s.wrong(field.name, "requires a status request, such as GET /status")
+			return s.wrong(field.name, "requires a status request, such as %s", s.example("GET /status", "Admin/Status {}"))
 		case p.Role == "" || p.Term == "":
 			return s.wrong(field.name, "a status requires paths for both role and term")
 		case field.name == "hash" && p.Applied == "":
@@ -168,7 +179,11 @@ func (s *System) checkStatus() error {
 	}
 
 	hasStatus := s.StatusPath != "" || s.ParseStatus != nil
-	if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
+	if hasStatus && s.GRPC != nil {
+		if err := s.checkRequest(s.StatusPath, "Admin/Status {}", nil, nil); err != nil {
+			return s.wrong("status", "%v", err)
+		}
+	} else if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
 		return fmt.Errorf("%s: StatusPath %q must be a path such as \"/status\"", s.Name(), s.StatusPath)
 	}
 	if err := checkPlaceholders(s.StatusPath, nil); err != nil {
@@ -185,12 +200,13 @@ func (s *System) checkTasks() error {
 			return fmt.Errorf("%s: Tasks has the key %q, which is none of %q", s.Name(), t, knownTasks)
 		}
 
+		example := s.example("PUT /members/{name}", `Admin/AddServer {"id":"{name}"}`)
 		lines := requestsOf(s.Tasks[t])
 		if t == harness.MemberTask && len(lines) > 1 {
 			return s.wrong(string(t), "must be a single request")
 		}
 		for _, line := range lines {
-			if err := checkRequest(line, "PUT /members/{name}", nil, nodePlaceholders()); err != nil {
+			if err := s.checkRequest(line, example, nil, nodePlaceholders()); err != nil {
 				return s.wrong(string(t), "%v", err)
 			}
 		}
@@ -199,12 +215,11 @@ func (s *System) checkTasks() error {
 }
 
 func (s *System) checkPaths() error {
-	for _, field := range append(s.Paths.ofStatus(), namedPath{"value", s.Paths.Value}) {
+	for _, field := range append(s.Paths.ofStatus(), namedPath{"value", s.Paths.Value}, namedPath{"client-id", s.Paths.ClientID}) {
 		if field.path == "" {
 			continue
 		}
-		_, err := parsePath(field.path)
-		if err := cmp.Or(checkPlaceholders(field.path, nil), err); err != nil {
+		if err := cmp.Or(checkPlaceholders(field.path, nil), checkPath(field.path)); err != nil {
 			return s.wrong(field.name, "%v", err)
 		}
 	}
@@ -219,8 +234,7 @@ func (s *System) checkPaths() error {
 		return s.wrong("voter", "%q does not name the node; write a path such as members[?@.id=='{name}']", voter)
 	}
 
-	_, err := parsePath(s.voterPath(stranger))
-	if err := cmp.Or(checkPlaceholders(voter, nodePlaceholders()), err); err != nil {
+	if err := cmp.Or(checkPlaceholders(voter, nodePlaceholders()), checkPath(s.voterPath(stranger))); err != nil {
 		return s.wrong("voter", "%v", err)
 	}
 	return nil

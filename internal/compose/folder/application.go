@@ -38,21 +38,21 @@ var programFields = []string{"client", "functions", "client-commands", "go-clien
 // mixedKinds says why the description is neither that of an application nor that of a cluster, or returns an empty string.
 func (d Description) mixedKinds() string {
 	if !d.Application() && len(d.placed()) > 0 {
-		return "has client or http, which test a cluster, and also load, always or eventually, which test an application; " +
+		return "has client, http or grpc, which test a cluster, and also load, always or eventually, which test an application; " +
 			"move one of the two into a variant; see `" + ownname.Command() + " help applications`"
 	}
 	if d.Application() && len(d.Alternatives) > 0 {
-		return "does not name a client in x-raftlab, which alternatives requires; add client or http; see `" + ownname.Command() + " help client`"
+		return "does not name a client in x-raftlab, which alternatives requires; add client, http or grpc; see `" + ownname.Command() + " help client`"
 	}
 	for _, name := range programFields {
 		if d.HTTP != nil && d.Flags[name] != "" {
-			return "sets " + name + " in x-raftlab, which only applies to a client program and has no effect with http"
+			return "sets " + name + " in x-raftlab, which only applies to a client program and has no effect with " + d.HTTP.Name
 		}
 	}
 	for _, name := range clusterFields {
 		mayBeForRaftd := !d.DeclaresApplication() && slices.Contains(raftdFields, name)
 		if d.Application() && d.Flags[name] != "" && !mayBeForRaftd {
-			return "does not name a client in x-raftlab, which " + name + " requires; add client or http; see `" + ownname.Command() + " help client`"
+			return "does not name a client in x-raftlab, which " + name + " requires; add client, http or grpc; see `" + ownname.Command() + " help client`"
 		}
 	}
 

@@ -47,7 +47,9 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			d.Prepare = r.text(f)
 		case f.Name == "environment":
 			d.Environment = r.environment(f)
-		case f.Name == "http":
+		case (f.Name == "http" || f.Name == "grpc") && d.HTTP != nil:
+			r.refuse(f, "clients use either http or grpc; delete one of the two, or move it into a variant")
+		case f.Name == "http" || f.Name == "grpc":
 			d.HTTP = r.api(f)
 		case f.Name == "commands":
 			d.Commands = r.commands(f)
@@ -76,7 +78,7 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 		case slices.Contains(xraftlab.HuntOnly, f.Name):
 			r.refuse(f, "%s is not an x-raftlab field; pass --%[1]s on the command line of `%[2]s hunt`", f.Name, ownname.Command())
 		case slices.Contains(xraftlab.HTTPNames(), f.Name):
-			r.refuse(f, "%s has no effect here; indent it below http", f.Name)
+			r.refuse(f, "%s has no effect here; indent it below http or grpc", f.Name)
 		case forInvariants.MatchString(f.Name):
 			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
@@ -87,7 +89,7 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 	}
 
 	if d.HTTP != nil && d.Flags["client"] != "" {
-		r.refuse(found.Get("http"), "http replaces a client program; delete either http or client")
+		r.refuse(found.Get(d.HTTP.Name), "%s replaces a client program; delete either %[1]s or client", d.HTTP.Name)
 	}
 	return d
 }

@@ -15,18 +15,22 @@ import (
 	"raftlab/internal/text/suggest"
 )
 
-// API is the field http: the requests of a store and the meanings of its replies, by the names in xraftlab.HTTP.
+// API is the field http or grpc: the requests of a store and the meanings of its replies, by the names in xraftlab.HTTP.
 type API struct {
+	Name   string // http or grpc
 	Place  string // the file and the line
 	Fields map[string]APIField
 }
 
-// APIField is a field below http. It has one value, unless it is a list or a mapping.
+// APIField is a field below http or grpc. It has one value, unless it is a list or a mapping.
 type APIField struct {
 	Place  string
 	Names  []string // of the values in a mapping
 	Values []string
 }
+
+// IsGRPC reports whether the requests are gRPC calls.
+func (a *API) IsGRPC() bool { return a.Name == "grpc" }
 
 // Text returns the values of a field, one in each line.
 func (a *API) Text(name string) string { return strings.Join(a.Fields[name].Values, "\n") }
@@ -40,19 +44,24 @@ func (a *API) Pairs(name string) map[string]string {
 	return pairs
 }
 
-var requestStart = regexp.MustCompile(`^\s*[A-Z]+ +/`)
+var requestStart = regexp.MustCompile(`^\s*([A-Z]+ +/|[\w.]+/\w+\s*\{)`)
 
 func (r *fieldReader) api(f composefile.Field) *API {
-	api := &API{Place: f.Place(), Fields: map[string]APIField{}}
-	for _, field := range r.mapping(f, "must have an indented line for each request, such as get: GET /kv/{key}") {
+	api := &API{Name: f.Name, Place: f.Place(), Fields: map[string]APIField{}}
+	get, _ := xraftlab.FindHTTP("get")
+	for _, field := range r.mapping(f, "must have an indented line for each request, such as get: "+get.ExampleBelow(f.Name)) {
 		known, exists := xraftlab.FindHTTP(field.Name)
 		if !exists {
-			r.refuse(field, "http has the unknown field %q; %s", field.Name, suggest.Hint(field.Name, xraftlab.HTTPNames(), ""))
+			r.refuse(field, "%s has the unknown field %q; %s", f.Name, field.Name, suggest.Hint(field.Name, xraftlab.HTTPNames(), ""))
 			continue
 		}
+		if known.Form == xraftlab.Files && !api.IsGRPC() {
+			r.refuse(field, "%s has no effect below http; for a gRPC API, rename http to grpc", field.Name)
+		}
+		known.Example = known.ExampleBelow(f.Name)
 
 		items := []*yaml.Node{field.Value}
-		isList := known.Form == xraftlab.Replies || known.Form == xraftlab.Requests
+		isList := known.Form == xraftlab.Replies || known.Form == xraftlab.Requests || known.Form == xraftlab.Files
 		if isList && field.Value.Kind == yaml.SequenceNode {
 			items = field.Value.Content
 		}
@@ -90,10 +99,10 @@ func (a *API) with(variant *API) *API {
 	switch {
 	case variant == nil:
 		return a
-	case a == nil:
+	case a == nil || a.Name != variant.Name:
 		return variant
 	}
-	return &API{Place: a.Place, Fields: merged(a.Fields, variant.Fields)}
+	return &API{Name: a.Name, Place: a.Place, Fields: merged(a.Fields, variant.Fields)}
 }
 
 // interpolate replaces the variables, and tells package mask the secrets.

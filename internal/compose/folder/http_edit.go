@@ -13,16 +13,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// This file lets raftlab init change the field http in the user's compose file. It keeps all other lines as they are.
+// This file lets raftlab init change the field http or grpc in the user's compose file. It keeps all other lines as they are.
 
-// SetHTTPField writes a line such as "missing: 404" below http, in place of the field with that name or after the last field.
+// SetHTTPField writes a line such as "missing: 404" below http or grpc, in place of the field with that name or after the last field.
 func SetHTTPField(path, name, line string) error {
 	return editHTTP(path, func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error) {
 		var field map[string]any
 		if err := yaml.Unmarshal([]byte(line), &field); err != nil {
 			return nil, err
 		}
-		maps.Copy(section["http"].(map[string]any), field)
+		maps.Copy(section[key.Value].(map[string]any), field)
 
 		from := lastLine(api)
 		to := from
@@ -35,14 +35,14 @@ func SetHTTPField(path, name, line string) error {
 	})
 }
 
-// ReplaceHTTP turns the field http into a comment, and writes other fields of x-raftlab before it.
+// ReplaceHTTP turns the field http or grpc into a comment, and writes other fields of x-raftlab before it.
 func ReplaceHTTP(path string, fields map[string]string) error {
 	return editHTTP(path, func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error) {
 		indent := strings.Repeat(" ", key.Column-1)
 		for i := key.Line - 1; i < lastLine(api); i++ {
 			lines[i] = indent + "# " + strings.TrimPrefix(lines[i], indent)
 		}
-		delete(section, "http")
+		delete(section, key.Value)
 
 		var added []string
 		for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -59,7 +59,7 @@ func ReplaceHTTP(path string, fields map[string]string) error {
 	})
 }
 
-// httpEdit changes the lines of a file, and makes the same change to the decoded section x-raftlab. `key` and `api` are the nodes of http.
+// httpEdit changes the lines of a file, and makes the same change to the decoded section x-raftlab. `key` and `api` are the nodes of http or grpc.
 type httpEdit func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error)
 
 // editHTTP writes the edited lines only if they mean what the edit intends, which they may not with anchors or texts of several lines.
@@ -68,7 +68,7 @@ func editHTTP(path string, edit httpEdit) error {
 	if err != nil {
 		return err
 	}
-	unfit := fmt.Errorf("%s has no http field in block style (one field per line)", path)
+	unfit := fmt.Errorf("%s has no http or grpc field in block style (one field per line)", path)
 
 	var root yaml.Node
 	var intended, edited map[string]any
@@ -76,9 +76,13 @@ func editHTTP(path string, edit httpEdit) error {
 		return unfit
 	}
 	_, sectionNode := child(root.Content[0], "x-raftlab")
-	key, api := child(sectionNode, "http")
 	section, _ := intended["x-raftlab"].(map[string]any)
-	_, isMapping := section["http"].(map[string]any)
+	name := "http"
+	if _, isGRPC := section["grpc"]; isGRPC {
+		name = "grpc"
+	}
+	key, api := child(sectionNode, name)
+	_, isMapping := section[name].(map[string]any)
 	if key == nil || !isMapping || api.Kind != yaml.MappingNode || api.Style == yaml.FlowStyle {
 		return unfit
 	}

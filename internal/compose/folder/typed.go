@@ -19,7 +19,7 @@ const blockAdvice = "write SERVICE: | and the command on an indented line below 
 
 var (
 	fieldLine   = regexp.MustCompile(`^\s*\w[^:#]*: +([^\s*&].*)`) // an alias is not valid on a line alone
-	httpRequest = regexp.MustCompile(`^[A-Z]+ +/`)
+	httpRequest = regexp.MustCompile(`^([A-Z]+ +/|[\w.]+/\w+ *\{)`)
 	blockHeader = regexp.MustCompile(`[:-] +[|>][-+\d]*\s*(#.*)?$`)
 )
 

@@ -2,7 +2,7 @@ package xraftlab
 
 import "slices"
 
-// HTTPField is a field below http.
+// HTTPField is a field below http or grpc.
 type HTTPField struct {
 	Field
 	Form Form
@@ -17,12 +17,15 @@ const (
 	Replies              // one or several status codes, each perhaps with a text
 	Pairs                // a mapping of names to texts
 	Text
-	Path // a place in a JSON reply
+	Path // a place in a reply
 	Secret
+	Files // one or several, relative to the compose file
 )
 
-// HTTP has the fields below http, which describe the API of a store.
+// HTTP has the fields below http and grpc, which describe the API of a store.
 var HTTP = []HTTPField{
+	{Field{"proto", "Only for `grpc`: the `.proto` files. Without any, the lab uses the server's reflection.", "[proto/kv.proto]"}, Files},
+
 	{Field{"get", "Reads `{key}`. Required.", "GET /kv/{key}"}, Request},
 	{Field{"put", "Writes `{value}` to `{key}`. Required.", `POST /set {"key":"{key}","value":"{value}"}`}, Request},
 	{Field{"delete", "Deletes `{key}`.", "DELETE /kv/{key}"}, Request},
@@ -37,6 +40,7 @@ var HTTP = []HTTPField{
 	{Field{"mismatch", "The cas found a different value. With `If-Match`, the default is 412.", "409"}, Replies},
 	{Field{"not-executed", "The request had no effect and never will.", "[307, 503 no leader]"}, Replies},
 	{Field{"unknown", "The request may or may not take effect. Needed only if the lab asks about such a reply.", "200 timeout"}, Replies},
+	{Field{"follower", "The refusal of a node that isn't the leader. Declares that only the leader serves.", "503 not the leader"}, Replies},
 
 	{Field{"status", "Returns what a node knows about itself. Needs `role` and `term`.", "GET /status"}, Request},
 	{Field{"status-port", "The status port, if it differs from the client port; or one per node, as in `n1=9001,n2=9002`.", "9000"}, Text},
@@ -58,8 +62,28 @@ var HTTP = []HTTPField{
 	{Field{"learner", "Makes a node a learner. Needs `add`.", "PUT /learners/{name}"}, Requests},
 	{Field{"transfer", "Makes a node the leader.", "POST /leader?to={name}"}, Request},
 
+	{Field{"register", "Sent by each client before its first operation, if the store assigns client IDs.", "POST /clients"}, Request},
+	{Field{"client-id", "The value of `{client}` in the reply to `register`.", "client_id"}, Path},
 	{Field{"headers", "Sent with every request; may contain `{id}` and `{client}`.", `{X-Client-ID: "{client}", X-Request-ID: "{id}"}`}, Pairs},
 	{Field{"token", "Sent with every request, as `Authorization: Bearer TOKEN`.", "${DB_TOKEN}"}, Secret},
+}
+
+// grpcExamples replace the examples of requests and replies below grpc.
+var grpcExamples = map[string]string{
+	"get": `KV/Get {"key":"{key}"}`, "put": `KV/Put {"key":"{key}","value":"{value}"}`, "delete": `KV/Delete {"key":"{key}"}`,
+	"cas":       `KV/Swap {"key":"{key}","old":"{expect}","new":"{value}"}`,
+	"confirmed": `OK "ok":true`, "missing": "NOT_FOUND", "mismatch": `OK "swapped":false`, "not-executed": "UNAVAILABLE no leader",
+	"unknown": "OK TIMEOUT", "follower": "OK WRONG_LEADER", "status": "Admin/Status {}", "register": "KV/RegisterClient {}",
+	"add": `Admin/AddServer {"id":"{name}"}`, "remove": `Admin/RemoveServer {"id":"{name}"}`, "member": "Admin/Members {}",
+	"learner": `Admin/AddLearner {"id":"{name}"}`, "transfer": `Admin/Transfer {"id":"{name}"}`,
+}
+
+// ExampleBelow returns the example of the field below http or grpc.
+func (f HTTPField) ExampleBelow(parent string) string {
+	if example := grpcExamples[f.Name]; example != "" && parent == "grpc" {
+		return example
+	}
+	return f.Example
 }
 
 // HTTPNames returns the names in HTTP.

@@ -18,6 +18,8 @@ var Own = []Field{
 		"SYNC: always\nPASSWORD: ${DB_PASSWORD:-test}\n"},
 	{"http", "For a cluster with an HTTP API: its requests, and what its replies mean. The lab then needs no client program.",
 		"get: GET /kv/{key}\nput: PUT /kv/{key} {value}\nmissing: 404\n"},
+	{"grpc", "For a cluster with a gRPC API: the same as `http`, with methods and messages for requests.",
+		"proto: kv.proto\nget: KV/Get {\"key\":\"{key}\"}\nput: KV/Put {\"key\":\"{key}\",\"value\":\"{value}\"}\nmissing: NOT_FOUND\n"},
 	{"commands", "Admin commands, by name. The `command` fault runs them repeatedly in a node's container. " +
 		"`transfer`, `add`, `remove`, `learner` and `member` concern another node; `member` must fail for a learner.",
 		"compact: dbctl compact\n"},

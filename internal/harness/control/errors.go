@@ -20,8 +20,9 @@ func (Refusal) Unwrap() error   { return ErrOption }
 // a violation still counts. A run that the question has kept from starting has a wrong option.
 type Question struct {
 	Why string `json:"why"`
-	// Unknown is the value of the field `unknown` below http that settles it, as items in YAML. It may be empty.
-	Unknown []string `json:"unknown,omitempty"`
+	// Unknown is the value of the field `unknown` below http or grpc that settles it, as items in YAML. It may be empty.
+	Unknown  []string `json:"unknown,omitempty"`
+	IsOfGRPC bool     `json:"grpc,omitempty"`
 }
 
 func (q Question) Unwrap() error { return ErrOption }
@@ -31,7 +32,15 @@ func (q Question) String() string {
 	if len(q.Unknown) == 0 {
 		return q.Why
 	}
-	return q.Why + " · for refusals and timeouts, add this under http: unknown: " + YAMLList(q.Unknown)
+	return q.Why + " · for refusals and timeouts, add this under " + q.Below() + ": unknown: " + YAMLList(q.Unknown)
+}
+
+// Below returns the field of x-raftlab that has the field `unknown`.
+func (q Question) Below() string {
+	if q.IsOfGRPC {
+		return "grpc"
+	}
+	return "http"
 }
 
 // YAMLList returns a single item as it is, and otherwise a list.

@@ -7,7 +7,11 @@ import "regexp"
 var (
 	follower   = regexp.MustCompile(`(?i)read.?only|is a replica|(not|wrong).?(the.|a.)?(leader|primary)|redirect|status 30[278]\b`)
 	brokenDisk = regexp.MustCompile(`(?i)read-only file system`) // EROFS
+	// unsetField matches a field of a reply that says nothing, such as "not_leader":false.
+	unsetField = regexp.MustCompile(`"\w+": ?(false|null|"")`)
 )
 
 // ByFollower reports whether the error of an operation says that the node leaves such operations to the leader.
-func ByFollower(text string) bool { return follower.MatchString(text) && !brokenDisk.MatchString(text) }
+func ByFollower(text string) bool {
+	return follower.MatchString(unsetField.ReplaceAllString(text, "")) && !brokenDisk.MatchString(text)
+}

@@ -27,7 +27,7 @@ func topics() []*cobra.Command {
 
 	return []*cobra.Command{
 		topic("applications", "Testing any compose project, with or without a load", page(harness.ApplicationManual)),
-		topic("client", "Describing an HTTP API or writing a client", page(harness.ClientManual)),
+		topic("client", "Describing an HTTP or gRPC API, or writing a client", page(harness.ClientManual)),
 		topic("histories", "Models and --map rules for checking a history", historiesHelp, "history", "models"),
 		topic("schedule", "Writing a fault schedule", page(harness.ScheduleManual), "schedules"),
 	}

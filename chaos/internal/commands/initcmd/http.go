@@ -25,7 +25,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file tries the requests in the field http of x-raftlab.
+// This file tries the requests in the field http or grpc of x-raftlab.
 
 // tryRequests is trial.test for a store without a client program.
 func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
@@ -36,14 +36,14 @@ func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 		return completeDescription(t.file, lacking, t.say)
 	case errors.Is(err, httpkv.ErrNotServed):
 		return program.NotReady{Answer: err.Error(), Cause: fmt.Errorf("either the system didn't start "+
-			"(see nodes/*/log in the run directory), or the http description doesn't match it: %w", err)}
+			"(see nodes/*/log in the run directory), or the %s description doesn't match it: %w", t.field, err)}
 	case err != nil && ctx.Err() == nil:
 		return misfit{err}
 	case err != nil:
 		return err
 	}
 
-	t.say("http    the store's replies match the description in x-raftlab")
+	t.say(t.field + "    the store's replies match the description in x-raftlab")
 	for _, note := range notes {
 		t.say("note    " + note)
 	}
@@ -57,6 +57,9 @@ func completeDescription(file string, lacking *httpkv.Incomplete, say func(strin
 			return misfit{fmt.Errorf("%w · init couldn't edit the file: %v", lacking, err)}
 		}
 		say("wrote   " + line.String())
+	}
+	for _, note := range lacking.Notes {
+		say("note    " + note)
 	}
 	return execute.ErrCorrected
 }

@@ -49,10 +49,11 @@ A project is tested as a cluster if its configuration indicates replication, if 
 tested as an application (see raftlab help applications). A cluster needs a client:
 
   an HTTP API         no code needed: describe the requests in the http field, and init works out what the responses mean
+  a gRPC API          no code needed: init finds the .proto files, tries the methods, and writes the grpc field
   a known database    init writes a complete client for PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey and etcd
-  anything else       init writes a template: pass --protocol, or --language if the http field can't describe your API
+  anything else       init writes a template: pass --protocol, or --language if these fields can't describe your API
 
-init probes the containers for their ports and roles, and corrects its own guesses. It tries every HTTP request; if it can't tell what a
+init probes the containers for their ports and roles, and corrects its own guesses. It tries every request; if it can't tell what a
 response means, it prints the response and the line you need to fill in. If a client program lacks cas or delete, init lists the supported
 operations in the functions field. Then it runs the store for 15 seconds without faults. If the store doesn't report its status, init
 infers the leader, isolates it once, and sets the leader-log and election fields from the failover.
@@ -63,7 +64,7 @@ A Go store needs no compose file: pass --command for each node. If the nodes are
 Lines that start with "review" point out what init couldn't work out. The last lines say what to run next.`,
 		Example: `  raftlab init                      # the compose project in this directory
   raftlab init --nodes db1,db2,db3  # test these services as a cluster
-  raftlab init --protocol grpc      # write a client template for gRPC
+  raftlab init --protocol grpc      # use gRPC, also without .proto files
   raftlab init --command './cmd/kv --id 1' --command './cmd/kv --id 2'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -102,9 +103,9 @@ Lines that start with "review" point out what init couldn't work out. The last l
 		"services that form the cluster, such as db1,db2,db3 or db* (default: detected)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this compose profile; repeatable")
 	c.Flags().StringVar(&o.language, "language", "python",
-		"generate a client in python or go, even for an HTTP API; defaults to go if the store has a Go client library")
+		"generate a client in python or go, even for an HTTP or gRPC API; defaults to go if the store has a Go client library")
 	c.Flags().StringVar(&o.protocol, "protocol", "",
-		"client protocol: "+strings.Join(protocols, ", ")+" (default: detected from the Go source, or http)")
+		"client protocol: "+strings.Join(protocols, ", ")+" (default: detected from .proto files or the Go source, or http)")
 	c.Flags().StringArrayVar(&o.commands, "command", nil,
 		"command `line` of one node of a Go store, such as './cmd/kv --id 1'; repeat for each node")
 	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files without starting anything")

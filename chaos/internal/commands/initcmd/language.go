@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -16,7 +17,7 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// This file is init --language for a store that has outgrown the field http.
+// This file is init --language for a store that has outgrown the field http or grpc.
 
 // templates has the client for HTTP in harness/examples/clients, by its language.
 var templates = map[string]string{"python": "client.py", "go": "go/client.go"}
@@ -32,12 +33,21 @@ func hasTemplate(f *folder.Folder, language string) bool {
 
 // switchToClient writes a client with the requests of the field http, and makes the section use it.
 func switchToClient(stdout io.Writer, f *folder.Folder, language string) error {
-	client, err := writeClient(stdout, f.Dir, templates[language], func(template []byte) []byte { return withRequests(f.HTTP, template) })
+	example := templates[language]
+	fill := func(template []byte) []byte { return withRequests(f.HTTP, template) }
+	if f.HTTP.IsGRPC() {
+		example = path.Join(libraryFolder, "client"+path.Ext(example))
+		fill = func(template []byte) []byte { return withExamplesFor("grpc", template) }
+	}
+	client, err := writeClient(stdout, f.Dir, example, fill)
 	if err != nil {
 		return err
 	}
 
 	fields := map[string]string{"client": client}
+	if f.HTTP.IsGRPC() {
+		fields["functions"] = "get,put"
+	}
 	if language == "go" {
 		var p starter.Proposal
 		_ = p.Write(language) // the language is known
@@ -49,10 +59,14 @@ func switchToClient(stdout io.Writer, f *folder.Folder, language string) error {
 		return exit.Usage("--language: %w; delete the x-raftlab section and try again", err)
 	}
 
-	fmt.Fprintf(stdout, "changed client: %s replaces http, which is now commented out\n", fields["client"])
+	fmt.Fprintf(stdout, "changed client: %s replaces %s, which is now commented out\n", fields["client"], f.HTTP.Name)
+	if f.HTTP.IsGRPC() {
+		fmt.Fprintf(stdout, "edit    %s: %s\n", templatePath(f, language), libraryAdvice)
+		return nil
+	}
 	fmt.Fprintf(stdout, "edit    %s: your requests and paths were copied; declare what the replies mean in the settings at the top\n",
 		templatePath(f, language))
-	for _, name := range []string{"headers", "token", "encoding", "roles", "status-port", "add", "transfer"} {
+	for _, name := range []string{"headers", "token", "encoding", "register", "roles", "status-port", "add", "transfer"} {
 		if _, isSet := f.HTTP.Fields[name]; isSet {
 			fmt.Fprintf(stdout, "        %s was not copied; add it to the client yourself\n", name)
 		}

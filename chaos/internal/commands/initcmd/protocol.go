@@ -16,13 +16,19 @@ import (
 	"raftlab/harness/starter"
 )
 
-// protocols has the values of --protocol. All but the first get a client from libraryFolder.
+// protocols has the values of --protocol. The first two have a field of their own, and all but the first a client in libraryFolder.
 var protocols = []string{"http", "grpc", "net/rpc", "resp", "own"}
 
 // libraryFolder has the templates in which the user calls the library of the store.
 const libraryFolder = "library"
 
-func (o options) usesLibrary() bool { return o.protocol != "" && o.protocol != "http" }
+const libraryAdvice = "implement connect, get and put with your store's client library; status, command, del and cas are optional"
+
+func (o options) usesLibrary() bool {
+	return o.protocol != "" && o.protocol != "http" && !o.describesGRPC()
+}
+
+func (o options) describesGRPC() bool { return o.protocol == "grpc" && !o.hasLanguage }
 
 func (o options) checkProtocol() error {
 	switch {
@@ -34,14 +40,29 @@ func (o options) checkProtocol() error {
 	return nil
 }
 
-// chooseClient selects the template, or the field http. For a store in Go, it completes the options from the source of the package `main`.
-func (o *options) chooseClient(stdout io.Writer, p *starter.Proposal, main string) error {
+// chooseClient selects the template, or the field http or grpc. It completes the options from the .proto files, and for a store in Go
+// from the source of the package `main`.
+func (o *options) chooseClient(stdout io.Writer, p *starter.Proposal, main string, protos protoFiles) error {
+	if o.protocol == "" && protos.isStore && !p.Known {
+		o.protocol = "grpc"
+		fmt.Fprintf(stdout, "found   a key-value service in %s; if clients use another protocol than gRPC, pass --protocol\n",
+			strings.Join(protos.paths, ", "))
+	}
+
 	mayBeGo := !o.hasLanguage || o.language == "go"
 	if o.protocol == "" && main != "" && mayBeGo && !p.Known {
 		o.protocol = protocolOf(main)
-		if o.usesLibrary() {
+		if o.protocol != "" && o.protocol != "http" {
 			fmt.Fprintf(stdout, "found   a %s server in the source; if clients use another protocol, pass --protocol\n", o.protocol)
 		}
+	}
+
+	if o.describesGRPC() {
+		for _, err := range protos.invalid {
+			fmt.Fprintf(stdout, "review  %v\n", err)
+		}
+		p.DescribeGRPC(protos.paths)
+		return nil
 	}
 
 	speaksHTTP := o.protocol == "http" || o.protocol == "" && p.SpeaksHTTP()

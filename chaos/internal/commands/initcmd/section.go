@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,7 +105,8 @@ func prepareFolder(stdout io.Writer, dir string, o options) (adapt bool, err err
 	if sure {
 		main, _ = filepath.Abs(filepath.Join(f.Dir, mains[0])) // the compose file was read, so the working directory exists
 	}
-	if err := o.chooseClient(stdout, &p, main); err != nil {
+	node := services[slices.IndexFunc(services, func(s starter.Service) bool { return s.Name == p.Nodes[0] })]
+	if err := o.chooseClient(stdout, &p, main, findProtos(f.Dir, node)); err != nil {
 		return false, err
 	}
 
@@ -169,6 +171,9 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 		return false, err
 	}
 
+	if o.describesGRPC() {
+		return false, nil // the trial finds the requests
+	}
 	if p.Client == "" {
 		if !p.Known {
 			fmt.Fprintf(stdout, "edit    %s: describe your store's requests under http (if it has no HTTP API, use init --protocol)\n", path)
@@ -178,7 +183,7 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if !p.Known {
 		advice := "describe your HTTP API in the settings at the top (for another protocol, use init --protocol)"
 		if o.usesLibrary() {
-			advice = "implement connect, get and put with your store's client library; status, command, del and cas are optional"
+			advice = libraryAdvice
 		}
 		fmt.Fprintf(stdout, "edit    %s: %s\n", program, advice)
 		return true, nil

@@ -32,6 +32,7 @@ type trial struct {
 	harness.Backend
 	client program.Options
 	store  *httpkv.System // takes the place of the client if it is not nil
+	field  string         // http or grpc, which describes the store
 	file   string         // the compose file with the section
 	say    func(string)
 }
@@ -217,7 +218,7 @@ func (t trial) report(node string, claims []program.Claim) error {
 func withTrial(p *launch.Plan) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		if store, isDescribed := harness.Capability[*httpkv.System](t.System); isDescribed && p.Described() {
-			t.Backend = trial{Backend: t.Backend, store: store, file: p.Folder().File(), say: t.Say}
+			t.Backend = trial{Backend: t.Backend, store: store, field: p.Folder().HTTP.Name, file: p.Folder().File(), say: t.Say}
 			return nil
 		}
 

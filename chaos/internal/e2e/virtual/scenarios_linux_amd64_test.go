@@ -55,38 +55,45 @@ var rightCauses = map[string][]string{
 	"log-before-snapshot": {"Acknowledged entries do not survive"},
 }
 
+// classicBugs has the scenario that finds each bug of the example store.
+var classicBugs = []struct{ bug, scenario, variant string }{
+	{"local-read", "deposed-leader", ""},
+	{"early-read", "new-leader-read", ""},
+	{"lease-read", "late-replies", ""},
+	{"ack-by-index", "reused-index", ""},
+	{"match-from-log", "reused-index", ""},
+	{"commit-past-new", "reused-index", ""},
+	{"reply-before-fsync", "power-loss", ""},
+	{"figure-8", "figure-8", ""},
+	{"longest-log", "long-old-log", ":five"},
+	{"vote-not-saved", "voter-restart", ""},
+	{"old-votes", "late-votes", ""},
+	{"always-truncate", "late-requests", ""},
+	{"torn-tail", "torn-tail", ""},
+	{"log-before-snapshot", "compaction-crash", ""},
+	{"two-changes", "overlapping-changes", ""},
+	{"early-change", "early-change", ":four"},
+}
+
+func checkCauses(t *testing.T, bug, said string) {
+	t.Helper()
+	right := 0
+	for _, cause := range rightCauses[bug] {
+		right += strings.Count(said, cause)
+	}
+	if strings.Count(said, "Evidence: ") != right {
+		t.Errorf("a cause is wrong: %s", said)
+	}
+}
+
 func TestEachClassicBugFailsItsScenario(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	for _, c := range []struct{ bug, scenario, variant string }{
-		{"local-read", "deposed-leader", ""},
-		{"early-read", "new-leader-read", ""},
-		{"lease-read", "late-replies", ""},
-		{"ack-by-index", "reused-index", ""},
-		{"match-from-log", "reused-index", ""},
-		{"commit-past-new", "reused-index", ""},
-		{"reply-before-fsync", "power-loss", ""},
-		{"figure-8", "figure-8", ""},
-		{"longest-log", "long-old-log", ":five"},
-		{"vote-not-saved", "voter-restart", ""},
-		{"old-votes", "late-votes", ""},
-		{"always-truncate", "late-requests", ""},
-		{"torn-tail", "torn-tail", ""},
-		{"log-before-snapshot", "compaction-crash", ""},
-		{"two-changes", "overlapping-changes", ""},
-		{"early-change", "early-change", ":four"},
-	} {
+	for _, c := range classicBugs {
 		t.Run(c.bug, func(t *testing.T) {
 			said := withFailingSeed(t, "run", c.scenario, "--system", storeWithClassicBugs+c.variant, "--node-env", "MISTAKE="+c.bug)
-
-			right := 0
-			for _, cause := range rightCauses[c.bug] {
-				right += strings.Count(said, cause)
-			}
-			if strings.Count(said, "Evidence: ") != right {
-				t.Errorf("a cause is wrong: %s", said)
-			}
+			checkCauses(t, c.bug, said)
 		})
 	}
 }

@@ -178,7 +178,7 @@ func (s *Summary) doubtsText() string {
 func (d doubt) lines() (advice string, lines []string) {
 	switch {
 	case strings.HasPrefix(d.field, declare.UnknownReplies+":"):
-		return "For refusals and timeouts, add under http:", []string{d.field}
+		return "For refusals and timeouts, add under http or grpc:", []string{d.field}
 	case d.field != "":
 		return "If this is expected, add to x-raftlab:", []string{d.field}
 	case len(d.known) == 0:

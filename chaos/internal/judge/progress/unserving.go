@@ -95,7 +95,7 @@ func lonelyFailure(rec *record.Record, model *duty.Model, whoServes string, isSe
 // choose that for any error.
 func isLeftToLeader(rec *record.Record, op *operation) bool {
 	hasClientProgram := len(rec.Declared) > 0
-	return refusal.ByFollower(op.Error) || op.Outcome == linearizability.Failed && !hasClientProgram
+	return op.Marks.Follower || refusal.ByFollower(op.Error) || op.Outcome == linearizability.Failed && !hasClientProgram
 }
 
 func changesData(op *operation) bool {

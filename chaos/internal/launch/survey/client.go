@@ -41,11 +41,11 @@ type answer struct {
 // Group Replication.
 var failoverAdvice = regexp.MustCompile(`, so delete no-failover.*`)
 
-// wrongRequest matches the replies of an HTTP API that no wait will change.
-var wrongRequest = regexp.MustCompile(`^status (2..|40[0145]|415|501)\b`)
+// wrongRequest matches the replies of an API that no wait will change.
+var wrongRequest = regexp.MustCompile(`^status (2..|40[0145]|415|501|OK|INVALID_ARGUMENT|UNAUTHENTICATED|UNIMPLEMENTED)\b`)
 
 // undeclaredSuccess matches a reply whose meaning init learns only after the survey.
-var undeclaredSuccess = regexp.MustCompile(`^status 2..\b`)
+var undeclaredSuccess = regexp.MustCompile(`^status (2..|OK)\b`)
 
 const operationTimeout = 2 * time.Second
 
@@ -110,7 +110,7 @@ func (s *Survey) ask(ctx context.Context, p Project, c *container) error {
 		switch r := do(ctx, client, linearizability.Put, s.key+c.name, "1"); {
 		case r.Outcome == linearizability.OK:
 			c.answer = answer{role: writer, port: port, client: client}
-		case refusal.ByFollower(r.Error):
+		case r.Marks.Follower, refusal.ByFollower(r.Error):
 			c.answer = answer{role: replica, port: port, client: client}
 		case undeclaredSuccess.MatchString(r.Error) && r.Exchange != nil:
 			c.answer = answer{role: writer, port: port, client: client}

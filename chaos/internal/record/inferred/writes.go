@@ -53,7 +53,7 @@ func findByWrites(ctx context.Context, c harness.Cluster, client asker) *writes 
 		case result.Outcome == linearizability.OK && w.latest.node == "":
 			w.latest = reign{node: node, term: 1}
 			w.takes[node] = true
-		case refusal.ByFollower(result.Error):
+		case result.Marks.Follower, refusal.ByFollower(result.Error):
 			w.patience = min(max(w.patience, 4*took), refusalMax)
 		default:
 			return nil

@@ -133,7 +133,7 @@ type trackingRecorder struct {
 // Return implements loadgen.Recorder.
 func (r trackingRecorder) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
 	op, err := r.Recorder.Return(id, result)
-	mayBeByDesign := op.Phase == harness.FinalReads && refusal.ByFollower(op.Error)
+	mayBeByDesign := op.Phase == harness.FinalReads && (op.Marks.Follower || refusal.ByFollower(op.Error))
 	if op.Starting || mayBeByDesign {
 		return op, err
 	}

@@ -1,0 +1,89 @@
+package initcmd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/harness/starter"
+	"raftlab/internal/harness/grpc"
+	"raftlab/internal/harness/grpc/guess"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// protoFiles are the .proto files of a project that define services.
+type protoFiles struct {
+	paths   []string // relative to the compose file
+	isStore bool     // they seem to have a put and a get
+	invalid []error
+}
+
+// findProtos looks in the directory of the compose file, in the build context of a node, and then in the module or repository around them.
+func findProtos(dir string, node starter.Service) (found protoFiles) {
+	dir, _ = filepath.Abs(dir) // the compose file was read, so the working directory exists
+	built := node.Build
+	if !filepath.IsAbs(built) {
+		built = filepath.Join(dir, built)
+	}
+	roots := []string{dir, built, moduleOf(dir)}
+	if _, err := os.Stat(filepath.Join(dir, "..", ".git")); err == nil { // as for deploy/compose.yml
+		roots = append(roots, filepath.Dir(dir))
+	}
+
+	for _, root := range slices.Compact(roots) {
+		if root != "" && len(found.paths) == 0 {
+			found = readProtos(dir, protosBelow(root))
+		}
+	}
+	return found
+}
+
+// protoDepth is enough for src/main/proto and a package below it. The directory of a project can contain much data.
+const protoDepth = 8
+
+// foreignDirs have the files of others, or copies that a build has made.
+var foreignDirs = []string{"vendor", "third_party", "node_modules", "site-packages", "testdata", "target", "build", "runs"}
+
+func protosBelow(root string) (paths []string) {
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // what cannot be read has no file
+		switch {
+		case err != nil || path == root:
+		case !entry.IsDir() && filepath.Ext(path) == ".proto":
+			paths = append(paths, path)
+		case !entry.IsDir():
+		case strings.HasPrefix(entry.Name(), ".") || slices.Contains(foreignDirs, entry.Name()),
+			strings.Count(path[len(root):], string(filepath.Separator)) > protoDepth:
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return paths
+}
+
+// readProtos leaves out a file without a service, and a second copy of one.
+func readProtos(dir string, paths []string) (found protoFiles) {
+	var all grpc.Schema
+	for _, path := range paths {
+		schema, err := grpc.ReadFiles(path)
+		if err != nil && !errors.Is(err, grpc.ErrNoService) {
+			found.invalid = append(found.invalid, fmt.Errorf("init skipped a .proto file: %w", err))
+		}
+
+		added := sets.Filter(schema, func(m grpc.Method) bool {
+			return !slices.ContainsFunc(all, func(other grpc.Method) bool { return other.FullName() == m.FullName() })
+		})
+		if len(added) > 0 {
+			relative, _ := filepath.Rel(dir, path) // both paths are absolute
+			found.paths = append(found.paths, filepath.ToSlash(relative))
+			all = append(all, added...)
+		}
+	}
+
+	found.isStore = len(guess.Requests(all, linearizability.Put)) > 0 && len(guess.Requests(all, linearizability.Get)) > 0
+	return found
+}

@@ -1,0 +1,203 @@
+package httpkv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"raftlab/harness/attempt"
+	"raftlab/internal/harness/grpc"
+	"raftlab/internal/harness/grpc/guess"
+	"raftlab/linearizability"
+)
+
+// This file finds the requests of a gRPC store whose description has none. It guesses them from the names in the schema, and proposes
+// only those whose effect a trial has seen.
+
+func (s *System) lacksRequests() bool { return s.GRPC != nil && len(s.Requests) == 0 }
+
+// with returns a description with the connection of this one, and with other requests.
+func (s *System) with(requests map[linearizability.Kind]string, schema grpc.Schema) *System {
+	other := &System{
+		Binary: s.Name(), Places: s.Places, GRPC: s.GRPC, Token: s.Token, Headers: s.Headers, StatusPorts: s.StatusPorts,
+		Requests: requests, Replies: s.Replies, Register: s.Register, Paths: Paths{ClientID: s.Paths.ClientID},
+	}
+	if s.Register == "" {
+		other.Register, other.Paths.ClientID = guess.Registration(schema)
+	}
+	other.ConnectWith(s.DialContext)
+	other.origin = s
+	return other
+}
+
+// guessAt executes an operation with the first request that may fit. Thus init can look for the nodes and their ports before a trial.
+func (s *System) guessAt(ctx context.Context, endpoint string, op linearizability.Operation) linearizability.Result {
+	schema, err := s.schemaAt(ctx, endpoint)
+	if err != nil {
+		return attempt.Failed("%v", err)
+	}
+	lines := guess.Requests(schema, op.Kind)
+	if len(lines) == 0 {
+		return attempt.Failed("%s: %v", linearizability.NothingSent, s.noGuess(op.Kind, schema))
+	}
+	return s.with(map[linearizability.Kind]string{op.Kind: lines[0]}, schema).DoAt(ctx, endpoint, op, trialTimeout)
+}
+
+func (s *System) noGuess(kind linearizability.Kind, schema grpc.Schema) error {
+	var methods []string
+	for _, m := range schema {
+		methods = append(methods, schema.NameOf(m))
+	}
+	return misfit{s.wrong(string(kind), "no unary method looks like a %s with a string or bytes for a key, among %s · write the requests under grpc, as in get: %s · put: %s",
+		kind, strings.Join(methods, ", "), s.requestForm(linearizability.Get), s.requestForm(linearizability.Put))}
+}
+
+// discovery is one search for the requests.
+type discovery struct {
+	store  *System
+	schema grpc.Schema
+	found  *trial // of the requests that have shown their effect so far
+	lines  Incomplete
+}
+
+// discover is the only step of a trial without requests. It returns an *Incomplete if it has found a put and a get.
+func (t *trial) discover(ctx context.Context) error {
+	d := discovery{store: t.store, lines: Incomplete{store: t.store}}
+	err := t.atAnyNode(ctx, func(ctx context.Context, endpoint string) (err error) {
+		d.schema, err = t.store.schemaAt(ctx, endpoint)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := d.findPutAndGet(ctx, t); err != nil {
+		return err
+	}
+
+	for _, kind := range []linearizability.Kind{linearizability.Delete, linearizability.CAS} {
+		d.findWrite(ctx, kind)
+	}
+	if t.store.StatusPath == "" {
+		d.findStatus(ctx)
+	}
+	if lines := guess.Membership(d.schema); len(lines) > 0 && len(t.store.Tasks) == 0 {
+		d.note("membership is not covered; to test it, complete these lines, and add member and voter: %s", strings.Join(lines, " · "))
+	}
+	return &d.lines
+}
+
+func (d *discovery) propose(field, value string) {
+	if value != "" {
+		d.lines.Lines = append(d.lines.Lines, Line{field, []string{value}})
+	}
+}
+
+func (d *discovery) note(format string, args ...any) {
+	d.lines.Notes = append(d.lines.Notes, fmt.Sprintf(format, args...))
+}
+
+// findPutAndGet looks for a pair in which the get returns the value of the put. Without one, the cluster may still be electing its leader.
+func (d *discovery) findPutAndGet(ctx context.Context, t *trial) error {
+	puts := guess.Requests(d.schema, linearizability.Put)
+	gets := guess.Requests(d.schema, linearizability.Get)
+	if len(puts) == 0 {
+		return d.store.noGuess(linearizability.Put, d.schema)
+	}
+	if len(gets) == 0 {
+		return d.store.noGuess(linearizability.Get, d.schema)
+	}
+
+	var failure error
+	for _, put := range puts {
+		for _, get := range gets {
+			store := d.store.with(map[linearizability.Kind]string{linearizability.Put: put, linearizability.Get: get}, d.schema)
+			pair := store.newTrial(t.cluster)
+			err := pair.run(ctx, pair.register, pair.findWriter)
+			if pair.read.contains(pair.put.op.Value) {
+				d.found = pair
+				d.propose("get", get)
+				d.propose("put", put)
+				d.propose("register", store.Register)
+				d.propose("client-id", store.Paths.ClientID)
+				return nil
+			}
+			if failure == nil || errors.Is(err, ErrNotServed) && !errors.Is(failure, ErrNotServed) {
+				failure = err
+			}
+		}
+	}
+	return failure
+}
+
+// findWrite proposes the first delete or cas that passes the steps of a trial at the writer.
+func (d *discovery) findWrite(ctx context.Context, kind linearizability.Kind) {
+	var failure error
+	for _, line := range guess.Requests(d.schema, kind) {
+		requests := maps.Clone(d.found.store.Requests)
+		requests[kind] = line
+		t := d.store.with(requests, d.schema).newTrial(d.found.cluster)
+		t.put = d.found.put
+
+		_, err := t.observe(ctx, false)
+		if err == nil {
+			d.propose(string(kind), line)
+			return
+		}
+		failure = cmp.Or(failure, err)
+	}
+
+	if failure != nil {
+		d.note("%s is not covered, because its request didn't show the effect · %v", kind, failure)
+	}
+}
+
+// findStatus proposes the first request with which a node reports that it leads, and the indexes that grow with a write.
+func (d *discovery) findStatus(ctx context.Context) {
+	var failure error
+	for _, candidate := range guess.Statuses(d.schema) {
+		store := d.store.with(d.found.store.Requests, d.schema)
+		store.StatusPath = candidate.Request
+		store.Roles = d.store.Roles
+		store.Paths.Role, store.Paths.Term = candidate.Role, candidate.Term
+		t := store.newTrial(d.found.cluster)
+		t.isThorough = true
+		if err := t.tryStatus(ctx); err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+
+		d.propose("status", candidate.Request)
+		d.propose("role", candidate.Role)
+		d.propose("term", candidate.Term)
+		for _, index := range []namedPath{{"commit", candidate.Commit}, {"applied", candidate.Applied}} {
+			if index.path != "" && t.growsWithWrite(ctx, d.found.put.node, index.path) {
+				d.propose(index.name, index.path)
+			}
+		}
+		return
+	}
+
+	if failure != nil {
+		d.note("the status is not covered · %v", failure)
+	}
+}
+
+// growsWithWrite reports whether a number in the status of a node is higher after a put.
+func (t *trial) growsWithWrite(ctx context.Context, node, path string) bool {
+	read := func() (number int64, isValid bool) {
+		if got := t.askStatus(ctx, node).reply; got != nil {
+			return parseDocument(got.body).number(path)
+		}
+		return 0, false
+	}
+
+	before, isValid := read()
+	t.write(ctx, node, linearizability.Put, t.newKey(), "")
+	return isValid && eventually(ctx, func() bool {
+		after, _ := read()
+		return after > before
+	})
+}

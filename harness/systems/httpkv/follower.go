@@ -1,0 +1,87 @@
+package httpkv
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/internal/history/refusal"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// This file is about stores in which only the leader serves: see Replies.Follower.
+
+func (in *interpreter) isByFollower(operation string, got reply) bool {
+	return slices.ContainsFunc(in.items, func(it item) bool { return it.meaning == follower && it.appliesTo(operation) && it.matches(got) })
+}
+
+// learnFollower learns the undeclared refusals of a node that has left its put without an effect, if it also refuses a read or says that
+// it is not the leader. The outcome of its writes stays unknown, so the line can cause no false violation.
+func (t *trial) learnFollower(ctx context.Context, put exchange) {
+	isOpen := func(e exchange) bool {
+		return e.reply != nil && !e.reply.status.isRedirect() && t.meaningOf(e) == undeclared
+	}
+	if !t.isThorough || !isOpen(put) || t.get(ctx, t.put.node, put.op.Key).contains(put.op.Value) {
+		return
+	}
+
+	read := t.get(ctx, put.node, t.put.op.Key)
+	refusesReads := isOpen(read) && !read.contains(t.put.op.Value)
+	if !refusesReads && !refusal.ByFollower(put.reply.text()) {
+		return
+	}
+
+	refusals := []exchange{put}
+	if refusesReads {
+		refusals = append(refusals, read)
+	}
+	for _, kind := range t.store.Kinds() {
+		if kind == linearizability.Delete || kind == linearizability.CAS {
+			refusals = append(refusals, t.write(ctx, put.node, kind, t.newKey(), "none"))
+		}
+	}
+
+	for _, e := range refusals {
+		if !isOpen(e) {
+			continue
+		}
+		if pattern := t.refusalPattern(*e.reply); len(t.servedLike(pattern)) == 0 {
+			t.learn(follower, pattern, e, false)
+		}
+	}
+}
+
+// servedLike returns the replies of the writer that an item matches.
+func (t *trial) servedLike(pattern string) []reply {
+	served := []reply{*t.read.reply}
+	for _, o := range t.observed {
+		served = append(served, *o.reply)
+	}
+
+	it, _ := parseItem(follower, pattern) // learn reports the error
+	return sets.Filter(served, it.matches)
+}
+
+// refusalPattern returns an item for a refusal that, if possible, matches none of the writer's replies. It prefers a single field, such as
+// "not_leader":true, because the replies to all operations share that.
+func (t *trial) refusalPattern(refused reply) string {
+	for _, field := range constantField.FindAllString(refused.text(), -1) {
+		pattern := fmt.Sprintf("%v %s", refused.status, field)
+		if refusal.ByFollower(field) && len(t.servedLike(pattern)) == 0 {
+			return pattern
+		}
+	}
+
+	// A wildcard for the leader also matches the empty hint in a success.
+	pattern := refused.loosePattern(t.nodes)
+	for _, r := range t.servedLike(pattern) {
+		for _, field := range zeroField.FindAllString(r.text(), -1) {
+			if !strings.Contains(refused.text(), field) && !strings.Contains(pattern, " !"+field) {
+				pattern += " !" + field
+			}
+		}
+	}
+	return pattern
+}

@@ -1,0 +1,235 @@
+package grpc_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	grpcgo "google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"raftlab/harness/attempt"
+	"raftlab/internal/harness/grpc"
+	"raftlab/internal/harness/grpc/grpctest"
+)
+
+const echo = `
+import "google/protobuf/empty.proto";
+enum Err { OK = 0; NO_KEY = 1; }
+message Text { string text = 1; Err err = 2; bytes raw = 3; uint64 log_index = 4; }
+service KV {
+  rpc Echo(Text) returns (Text);
+  rpc Ping(google.protobuf.Empty) returns (google.protobuf.Empty);
+  rpc Watch(Text) returns (stream Text);
+}`
+
+func at(address string) grpc.Server {
+	return grpc.Server{Dial: new(net.Dialer).DialContext, Address: address}
+}
+
+func echoMethod(t *testing.T) grpc.Method {
+	schema, err := grpc.ReadFiles(grpctest.Write(t, echo))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := schema.Find("KV/Echo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func serving(t *testing.T, handle grpctest.Handler, options ...grpcgo.ServerOption) grpc.Server {
+	return at(grpctest.Server{Proto: grpctest.Write(t, echo), Handle: handle, Options: options}.Start(t))
+}
+
+func echoing(_ context.Context, _ string, request map[string]any) (string, error) {
+	return fmt.Sprintf(`{"text":%q}`, request["text"]), nil
+}
+
+func TestAReplyHasItsZeroValuesAndTheNamesOfTheFile(t *testing.T) {
+	got, err := serving(t, echoing).Call(t.Context(), echoMethod(t), `{"text":"a b"}`)
+
+	if want := `{"text":"a b","err":"OK","raw":"","log_index":"0"}`; err != nil || got.Code != grpc.OK || string(got.Text) != want {
+		t.Errorf("got %v %s and the error %v", got.Code, got.Text, err)
+	}
+}
+
+func TestEachCodeArrivesWithItsNameAndItsText(t *testing.T) {
+	server := serving(t, func(_ context.Context, _ string, request map[string]any) (string, error) {
+		var code codes.Code
+		if err := code.UnmarshalJSON(fmt.Appendf(nil, "%q", request["text"])); err != nil {
+			return "", err
+		}
+		return "", status.Error(code, "100% über\nall")
+	})
+
+	m := echoMethod(t)
+	for _, name := range grpc.CodeNames[1:] {
+		got, err := server.Call(t.Context(), m, fmt.Sprintf(`{"text":%q}`, name))
+		if err != nil || got.Code.String() != name || string(got.Text) != "100% über\nall" {
+			t.Errorf("for %s, got %v %q and the error %v", name, got.Code, got.Text, err)
+		}
+	}
+}
+
+func TestAMessageMayExceedEveryWindow(t *testing.T) {
+	text := strings.Repeat("x", 1<<20)
+	for _, options := range [][]grpcgo.ServerOption{nil, {grpcgo.StaticStreamWindowSize(1 << 17), grpcgo.StaticConnWindowSize(1 << 16)}} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		got, err := serving(t, echoing, options...).Call(ctx, echoMethod(t), `{"text":"`+text+`"}`)
+		cancel()
+
+		if err != nil || !strings.Contains(string(got.Text), text) {
+			t.Errorf("got %v with %d bytes, and the error %v", got.Code, len(got.Text), err)
+		}
+	}
+}
+
+func TestMetadataReachesTheServer(t *testing.T) {
+	server := serving(t, func(ctx context.Context, _ string, _ map[string]any) (string, error) {
+		return fmt.Sprintf(`{"text":%q}`, metadata.ValueFromIncomingContext(ctx, "authorization")[0]), nil
+	})
+	server.Metadata = http.Header{"Authorization": {"Bearer t"}}
+
+	if got, err := server.Call(t.Context(), echoMethod(t), "{}"); !strings.Contains(string(got.Text), "Bearer t") {
+		t.Errorf("got %s and the error %v", got.Text, err)
+	}
+}
+
+func TestACallThatEndsAtTheServerMayHaveTakenEffect(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	server := serving(t, func(ctx context.Context, _ string, _ map[string]any) (string, error) {
+		cancel()
+		<-ctx.Done()
+		return "", ctx.Err()
+	})
+
+	if _, err := server.Call(ctx, echoMethod(t), "{}"); !errors.Is(err, attempt.ErrNoReply) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestACallWithoutAConnectionHasNotTakenEffect(t *testing.T) {
+	server := grpc.Server{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("refused") }}
+
+	if _, err := server.Call(t.Context(), echoMethod(t), "{}"); err == nil || errors.Is(err, attempt.ErrNoReply) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestAServerOfHTTP1IsNamedAsOneWithoutGRPC(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+
+	_, err := at(server.Listener.Addr().String()).Call(t.Context(), echoMethod(t), "{}")
+	if !strings.Contains(fmt.Sprint(err), "doesn't serve gRPC") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestReflectionFindsTheMethodsInBothVersions(t *testing.T) {
+	for _, version := range []string{"v1", "v1alpha"} {
+		server := at(grpctest.Server{Proto: grpctest.Write(t, echo), Reflection: version}.Start(t))
+
+		schema, err := server.Reflect(t.Context())
+		if err != nil || len(schema) != 3 || schema[1].Input().FullName() != "google.protobuf.Empty" {
+			t.Errorf("%s: got %d methods and the error %v", version, len(schema), err)
+		}
+	}
+}
+
+func TestAServerWithoutReflectionSaysSo(t *testing.T) {
+	if _, err := serving(t, echoing).Reflect(t.Context()); !errors.Is(err, grpc.ErrNoReflection) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+// readProject writes files, and reads those that are listed.
+func readProject(t *testing.T, files map[string]string, listed ...string) (grpc.Schema, error) {
+	t.Chdir(t.TempDir())
+	for path, text := range files {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return grpc.ReadFiles(listed...)
+}
+
+func TestFilesAreReadAsProjectsKeepThem(t *testing.T) {
+	const (
+		proto3  = `syntax = "proto3"; `
+		message = `message M { string key = 1; } `
+		service = `service KV { rpc Get(M) returns (M); } `
+	)
+	for name, files := range map[string]map[string]string{
+		"an import from a root above": {"p/kv/kv.proto": proto3 + `import "kv/m.proto"; ` + service, "p/kv/m.proto": proto3 + message},
+		"a public import": {
+			"p/kv/kv.proto": proto3 + `import "gone.proto"; import "a.proto"; ` + service,
+			"p/kv/a.proto":  proto3 + `import "gone.proto"; import public "m.proto";`, "p/kv/m.proto": proto3 + message,
+		},
+		"options from a missing import": {"p/kv/kv.proto": proto3 + `import "google/api/annotations.proto"; ` + message +
+			`service KV { rpc Get(M) returns (M) { option (google.api.http) = { get: "/kv/{key}" }; } }`},
+		"an option of its own": {"p/kv/kv.proto": proto3 + `import "google/protobuf/descriptor.proto"; ` +
+			`extend google.protobuf.FieldOptions { bool secret = 50000; } message M { string key = 1 [(secret) = true]; } ` + service},
+		"aliases, a map and an optional field": {"p/kv/kv.proto": proto3 + `enum E { option allow_alias = true; A = 0; B = 0; } ` +
+			`message M { optional string key = 1; map<string, E> es = 2; } ` + service},
+		"proto2":     {"p/kv/kv.proto": `syntax = "proto2"; message M { required string key = 1; optional int32 n = 2 [default = 7]; } ` + service},
+		"an edition": {"p/kv/kv.proto": `edition = "2023"; ` + message + service},
+		"Windows":    {"p/kv/kv.proto": "\ufeff" + proto3 + "\r\n// a comment\r\n" + message + "\r\n" + service},
+	} {
+		schema, err := readProject(t, files, "p/kv/kv.proto")
+		if err == nil {
+			_, err = schema[0].Encode(`{"key":"k"}`)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestAnImportMayBeAnotherListedFile(t *testing.T) {
+	files := map[string]string{
+		"a/kv.proto": `syntax = "proto3"; import "m.proto"; service KV { rpc Get(M) returns (M); }`, "b/m.proto": `syntax = "proto3"; message M {}`,
+	}
+
+	if _, err := readProject(t, files, "a/kv.proto"); !strings.Contains(fmt.Sprint(err), "not found, so list their files too: m.proto") {
+		t.Errorf("without it, got the error %v", err)
+	}
+	if _, err := readProject(t, files, "a/kv.proto", "b/m.proto"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFilesThatImportEachOtherAreRefused(t *testing.T) {
+	_, err := readProject(t, map[string]string{"a.proto": `import "b.proto";`, "b.proto": `import "a.proto";`}, "a.proto")
+
+	if !strings.Contains(fmt.Sprint(err), "a.proto imports itself") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestAServiceInTwoPackagesNeedsItsPackage(t *testing.T) {
+	const rest = `message M {} service KV { rpc Get(M) returns (M); }`
+	schema, err := readProject(t, map[string]string{"1.proto": "package v1; " + rest, "2.proto": "package v2; " + rest}, "1.proto", "2.proto", "1.proto")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := schema.Find("KV/Get"); !strings.Contains(fmt.Sprint(err), "write v1.KV/Get or v2.KV/Get") {
+		t.Errorf("got the error %v", err)
+	}
+	if m, err := schema.Find("v2.KV/Get"); err != nil || m.FullName() != "v2.KV.Get" {
+		t.Errorf("with the package, got the error %v", err)
+	}
+}
