@@ -24,7 +24,7 @@ func (a *diskAudit) accept(s raft.Snapshot) { a.accepted = max(a.accepted, s.Ind
 func (a *diskAudit) checkFoundLog(found wal.Recovered) {
 	log := imageOf(found)
 	if !a.log.allows(log) {
-		a.fail("disk", "%v found a log that no crash can leave: last entry %d of term %d, hard state %+v", a.id, log.last(), log.term(log.last()), log.hard)
+		a.fail(corruptLog, "%v found a log that no crash can leave: last entry %d of term %d, hard state %+v", a.id, log.last(), log.term(log.last()), log.hard)
 	}
 
 	neverWritten := found.Identity.Cluster == 0 && log.equal(&image{})
@@ -38,7 +38,7 @@ func (a *diskAudit) checkFoundLog(found wal.Recovered) {
 func (a *diskAudit) checkStart(s raft.Snapshot, log image) {
 	a.mark("start-checked")
 	if s.Index >= log.base.Index && log.term(s.Index) != s.Term {
-		a.fail("start", "%v started with a snapshot up to entry %d of term %d, but this entry has term %d in its log", a.id, s.Index, s.Term, log.term(s.Index))
+		a.fail(unsafeStart, "%v started with a snapshot up to entry %d of term %d, but this entry has term %d in its log", a.id, s.Index, s.Term, log.term(s.Index))
 	}
 }
 
@@ -50,7 +50,7 @@ func (a *diskAudit) checkVote(message *raft.Message) {
 		vote = a.id
 	}
 	if on := a.log.durable.hard; on.Term < message.Term || on.Term == message.Term && on.Vote != vote {
-		a.fail("disk", "%v sent its vote for %v in term %d, but its disk has a vote for %v in term %d", a.id, vote, message.Term, on.Vote, on.Term)
+		a.fail(notDurable, "%v sent its vote for %v in term %d, but its disk has a vote for %v in term %d", a.id, vote, message.Term, on.Vote, on.Term)
 	}
 }
 
@@ -61,7 +61,7 @@ func (a *diskAudit) checkDurable(r *raft.Raft) {
 		return
 	}
 	if term, ok := r.TermAt(at); ok && a.log.durable.term(at) != term {
-		a.fail("disk", "%v considers entry %d of term %d durable, but on disk that entry has term %d (0: no entry), and the last entry is %d", a.id, at, term, a.log.durable.term(at), a.log.durable.last())
+		a.fail(notDurable, "%v considers entry %d of term %d durable, but on disk that entry has term %d (0: no entry), and the last entry is %d", a.id, at, term, a.log.durable.term(at), a.log.durable.last())
 	}
 }
 
@@ -69,7 +69,7 @@ func (a *diskAudit) checkDurable(r *raft.Raft) {
 func (a *diskAudit) checkSnapshotTaken(s raft.Snapshot, snaps *snapshot.Store) {
 	a.mark("snapshot-kept-checked")
 	if latest, _ := snaps.Latest(); latest.Index < s.Index {
-		a.fail("disk", "%v reported a snapshot up to entry %d, but its latest snapshot ends at entry %d", a.id, s.Index, latest.Index)
+		a.fail(notDurable, "%v reported a snapshot up to entry %d, but its latest snapshot ends at entry %d", a.id, s.Index, latest.Index)
 	}
 	a.checkLatestSnapshot(snaps)
 }
@@ -80,10 +80,10 @@ func (a *diskAudit) checkLatestSnapshot(snaps *snapshot.Store) {
 	a.mark("newest-snapshot-checked")
 	latest, _ := snaps.Latest()
 	if latest.Index > a.accepted {
-		a.fail("disk", "%v has a snapshot up to entry %d, but took or accepted only snapshots up to entry %d", a.id, latest.Index, a.accepted)
+		a.fail(wrongSnapshot, "%v has a snapshot up to entry %d, but took or accepted only snapshots up to entry %d", a.id, latest.Index, a.accepted)
 	}
 	if latest.Index < a.newest {
-		a.fail("disk", "%v has a snapshot up to entry %d, but had a newer one up to entry %d", a.id, latest.Index, a.newest)
+		a.fail(wrongSnapshot, "%v has a snapshot up to entry %d, but had a newer one up to entry %d", a.id, latest.Index, a.newest)
 	}
 	a.newest = latest.Index
 }

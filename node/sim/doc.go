@@ -32,7 +32,8 @@
 //	liveness       runs the second phase
 //
 // Most parts have an env, with the plan, the clock and the recorder. So any of them can schedule an event, and can report: fail ends
-// the run with a violation, tell adds a sentence to the trace, and mark notes a rare event that some seed must reach ([AllMarks]).
+// the run with a violation (anomalies.go names them all), tell adds a sentence to the trace, and mark notes a rare event that
+// some seed must reach ([AllMarks]).
 //
 // # Invariants
 //

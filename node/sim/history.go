@@ -88,11 +88,11 @@ func (h *history) check() {
 		Parallel: 1, MemoryBytes: searchBytes, KeyTimeout: time.Hour, Timeout: time.Hour}) // with short timeouts, the result would depend on the speed of the machine
 	switch {
 	case report.Verdict == linearizability.Fail:
-		h.fail("linearizability", "%s: %s", report.Failing()[0].Key, report.Failing()[0].Message)
+		h.fail(nonLinearizable, "%s: %s", report.Failing()[0].Key, report.Failing()[0].Message)
 	case report.Verdict == linearizability.Pass:
 		h.mark("linearizability-checked")
 	case len(report.Keys) == 0:
-		h.fail("simulator", "the linearizability check has no verdict: %s", report.Message) // happens only if the simulator recorded an invalid history
+		h.fail(simulatorBug, "the linearizability check has no verdict: %s", report.Message) // happens only if the simulator recorded an invalid history
 	}
 	h.checkLogOrder(ops)
 }
@@ -102,11 +102,11 @@ func (h *history) checkLogOrder(ops []linearizability.Operation) {
 	claims := linearizability.CheckLogOrder(ops, []linearizability.Log{h.ledger.log()})
 	switch {
 	case claims.Verdict == linearizability.Fail:
-		h.fail("log-order", "%s: %s", claims.Violations[0].Rule, claims.Message)
+		h.fail(contradictsLog, "%s: %s", claims.Violations[0].Rule, claims.Message)
 	case claims.Verdict == linearizability.Pass:
 		h.mark("log-order-checked")
 	case claims.Seen == linearizability.Claims{} && !claims.Nothing:
-		h.fail("simulator", "the log order check has no verdict: %s", claims.Message)
+		h.fail(simulatorBug, "the log order check has no verdict: %s", claims.Message)
 	}
 }
 
@@ -118,7 +118,7 @@ func (h *history) checkTransactions() {
 			continue
 		}
 		if err := all.Add(x.transaction(all)); err != nil {
-			h.fail("simulator", "%v", err)
+			h.fail(simulatorBug, "%v", err)
 			return
 		}
 	}
@@ -130,9 +130,9 @@ func (h *history) checkTransactions() {
 	report, err := transactions.Check(context.Background(), all)
 	switch {
 	case err != nil:
-		h.fail("simulator", "the check of the transactions has no verdict: %v", err)
+		h.fail(simulatorBug, "the check of the transactions has no verdict: %v", err)
 	case len(report.Anomalies) > 0:
-		h.fail("transactions", "%v", report.Anomalies[0])
+		h.fail(notSerializable, "%v", report.Anomalies[0])
 	case report.Verdict(transactions.StrictSerializable) == transactions.Pass && report.Reads > 0:
 		h.mark("transactions-checked")
 	}

@@ -85,7 +85,7 @@ func (k *keepers) checkQuietLook(m *node, quiet *quietLooks, term raft.Term) {
 
 	quiet.count++
 	if quiet.count > quietLooksMax {
-		k.fail("expiry", "%v is the leader and has keys with a TTL, but has not advanced the expiry clock for %v", m.id, time.Duration(quiet.count)*upkeep.Every)
+		k.fail(lateExpiry, "%v is the leader and has keys with a TTL, but has not advanced the expiry clock for %v", m.id, time.Duration(quiet.count)*upkeep.Every)
 	}
 }
 

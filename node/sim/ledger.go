@@ -67,15 +67,15 @@ func (l *ledger) checkApplied(m replica, e raft.Entry, got kv.Result, hash uint6
 	case e.Index == l.last()+1:
 		l.append(m, e, got, hash)
 	case e.Index > l.last():
-		l.fail("ledger", "%v applied entry %d, but no node has applied entry %d", m.id, e.Index, l.last()+1)
+		l.fail(skippedEntry, "%v applied entry %d, but no node has applied entry %d", m.id, e.Index, l.last()+1)
 	default:
 		switch a := &l.agreed[e.Index]; {
 		case a.term != e.Term:
-			l.fail("ledger", "%v applied entry %d of term %d, but another node applied an entry of term %d at this index", m.id, e.Index, e.Term, a.term)
+			l.fail(divergentState, "%v applied entry %d of term %d, but another node applied an entry of term %d at this index", m.id, e.Index, e.Term, a.term)
 		case !l.same(a.result, got):
-			l.fail("ledger", "%v got the result %+v for entry %d, but another node had %+v", m.id, got, e.Index, a.result)
+			l.fail(divergentState, "%v got the result %+v for entry %d, but another node had %+v", m.id, got, e.Index, a.result)
 		case a.hash != hash:
-			l.fail("ledger", "%v had state %016[3]x after entry %[2]d, but another node had %016[4]x", m.id, e.Index, hash, a.hash)
+			l.fail(divergentState, "%v had state %016[3]x after entry %[2]d, but another node had %016[4]x", m.id, e.Index, hash, a.hash)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (l *ledger) append(m replica, e raft.Entry, got kv.Result, hash uint64) {
 	case e.Type == raft.EntryCommand:
 		c, t, err := decoded(e.Data)
 		if err != nil {
-			l.fail("ledger", "entry %d cannot be decoded: %v", e.Index, err)
+			l.fail(corruptEntry, "entry %d cannot be decoded: %v", e.Index, err)
 			return
 		}
 		a.key, a.value, txn = c.Key, string(c.Value), t
@@ -107,7 +107,7 @@ func (l *ledger) append(m replica, e raft.Entry, got kv.Result, hash uint64) {
 		l.markRefusal(c, got)
 		want = l.model.apply(c, t, e)
 		if by := l.rejected[a.value]; c.Op == kv.Put && by != 0 && !want.Repeat && want.Err == nil {
-			l.fail("ledger", "call %d was reported as failed, but entry %d contains its write", by, e.Index)
+			l.fail(rejectedWrite, "call %d was reported as failed, but entry %d contains its write", by, e.Index)
 		}
 	}
 	a.keys = l.model.present
@@ -115,9 +115,9 @@ func (l *ledger) append(m replica, e raft.Entry, got kv.Result, hash uint64) {
 
 	switch {
 	case want.Repeat && !got.Repeat && got.Err == nil:
-		l.fail("ledger", "%v executed a retried request a second time, at entry %d after entry %d", m.id, e.Index, want.Index)
+		l.fail(appliedTwice, "%v executed a retried request a second time, at entry %d after entry %d", m.id, e.Index, want.Index)
 	case !l.same(want, got):
-		l.fail("ledger", "%v got the result %+v for entry %d; expected %+v", m.id, got, e.Index, want)
+		l.fail(wrongResult, "%v got the result %+v for entry %d; expected %+v", m.id, got, e.Index, want)
 	case txn != nil:
 		l.checkTree(m, txn, e.Index, want.Repeat)
 	}
@@ -152,7 +152,7 @@ func (l *ledger) same(a, b kv.Result) bool {
 func (l *ledger) endProposal(command []byte) {
 	n, known := l.proposed[string(command)]
 	if known && n == 0 {
-		l.fail("ledger", "a command was committed after a node reported that it definitely failed: %.80q", command)
+		l.fail(rejectedWrite, "a command was committed after a node reported that it definitely failed: %.80q", command)
 	}
 	if known {
 		l.proposed[string(command)] = n - 1
@@ -163,7 +163,7 @@ func (l *ledger) endProposal(command []byte) {
 func (l *ledger) rejectWrite(x *call) {
 	l.rejected[x.value] = x.id
 	if at := l.model.writtenAt(x.key, x.value); at > 0 {
-		l.fail("ledger", "call %d was reported as failed, but entry %d contains its write", x.id, at)
+		l.fail(rejectedWrite, "call %d was reported as failed, but entry %d contains its write", x.id, at)
 	}
 }
 
@@ -174,7 +174,7 @@ func (l *ledger) checkOnce(id raft.ID, c kv.Command, e raft.Entry, got kv.Result
 		return
 	}
 	if before, done := l.since[c.IdempotencyKey]; done {
-		l.fail("ledger", "%v executed a request with Idempotency-Since %d twice, at entry %d and at entry %d", id, c.Since, before, e.Index)
+		l.fail(appliedTwice, "%v executed a request with Idempotency-Since %d twice, at entry %d and at entry %d", id, c.Since, before, e.Index)
 	}
 	l.since[c.IdempotencyKey] = e.Index
 }
@@ -194,7 +194,7 @@ func (l *ledger) markRefusal(c kv.Command, got kv.Result) {
 func (l *ledger) checkRestored(id raft.ID, index raft.Index, hash uint64) {
 	l.mark("restored-state-checked")
 	if index > l.last() || l.agreed[index].hash != hash {
-		l.fail("ledger", "%v restored a snapshot up to entry %d with state %016x, but other nodes had another state after this entry", id, index, hash)
+		l.fail(divergentState, "%v restored a snapshot up to entry %d with state %016x, but other nodes had another state after this entry", id, index, hash)
 	}
 }
 
@@ -202,12 +202,12 @@ func (l *ledger) checkRestored(id raft.ID, index raft.Index, hash uint64) {
 func (l *ledger) checkList(id raft.ID, list []kv.Entry, at raft.Index) {
 	l.mark("list-checked")
 	if at > l.last() || len(list) != l.agreed[at].keys {
-		l.fail("ledger", "%v listed %d keys after entry %d; expected %d", id, len(list), at, l.agreed[min(at, l.last())].keys)
+		l.fail(wrongRead, "%v listed %d keys after entry %d; expected %d", id, len(list), at, l.agreed[min(at, l.last())].keys)
 		return
 	}
 	for i, e := range list {
 		if v := l.model.valueAt(e.Key, at); !v.here || v.value != string(e.Item.Value) || v.index != e.Item.ModIndex || i > 0 && e.Key <= list[i-1].Key {
-			l.fail("ledger", "%v listed key %s with value %q from entry %d; after entry %d, expected value %q from entry %d, and sorted keys", id, e.Key, e.Item.Value, e.Item.ModIndex, at, v.value, v.index)
+			l.fail(wrongRead, "%v listed key %s with value %q from entry %d; after entry %d, expected value %q from entry %d, and sorted keys", id, e.Key, e.Item.Value, e.Item.ModIndex, at, v.value, v.index)
 		}
 	}
 }
@@ -218,27 +218,27 @@ func (l *ledger) checkList(id raft.ID, list []kv.Entry, at raft.Index) {
 func (l *ledger) checkAnswer(c *call, a answer) {
 	l.mark("answer-checked")
 	if a.Index > l.last() {
-		l.fail("ledger", "the answer to call %d (%v) has the log index %d, but no node has applied more than entry %d", c.id, c.kind, a.Index, l.last())
+		l.fail(lostWrite, "the answer to call %d (%v) has the log index %d, but no node has applied more than entry %d", c.id, c.kind, a.Index, l.last())
 		return
 	}
 
 	if c.kind == linearizability.Get {
 		if a.Index < c.floor {
-			l.fail("stale", "read %d returned the state after entry %d, but entry %d was committed before the read began", c.id, a.Index, c.floor)
+			l.fail(staleRead, "read %d returned the state after entry %d, but entry %d was committed before the read began", c.id, a.Index, c.floor)
 		}
 		if c.txn != nil {
 			if want := l.model.transact(c.txn, a.Index, l.agreed[a.Index].term); !l.same(want, a.Result) {
-				l.fail("ledger", "the transaction %d returned %+v after entry %d; expected %+v", c.id, a.Txn, a.Index, want.Txn)
+				l.fail(wrongRead, "the transaction %d returned %+v after entry %d; expected %+v", c.id, a.Txn, a.Index, want.Txn)
 			}
 		} else if v := l.model.valueAt(c.key, a.Index); v.here != a.Existed || v.value != a.value {
-			l.fail("ledger", "read %d returned %q for key %s after entry %d; expected %q", c.id, a.value, c.key, a.Index, v.value)
+			l.fail(wrongRead, "read %d returned %q for key %s after entry %d; expected %q", c.id, a.value, c.key, a.Index, v.value)
 		}
 	} else {
 		if at := l.agreed[a.Index]; at.key != c.key || at.value != c.value {
-			l.fail("ledger", "call %d wrote %q, but its answer has the log index %d, which wrote %q", c.id, c.value, a.Index, at.value)
+			l.fail(lostWrite, "call %d wrote %q, but its answer has the log index %d, which wrote %q", c.id, c.value, a.Index, at.value)
 		}
 		if a.Index <= c.floor && c.attempt == 1 && !a.Repeat { // if the client repeated the call, the entry may come from an earlier attempt
-			l.fail("stale", "call %d wrote entry %d, but entry %d was committed before the call began", c.id, a.Index, c.floor)
+			l.fail(staleWrite, "call %d wrote entry %d, but entry %d was committed before the call began", c.id, a.Index, c.floor)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (l *ledger) checkTree(m replica, t *kv.Txn, at raft.Index, repeat bool) {
 			l.mark("prefix-kept-a-lock")
 		}
 		if got, _ := m.Count(s.Key); got != want {
-			l.fail("ledger", "%v counts %d keys with the prefix %s after entry %d; expected %d", m.id, got, s.Key, at, want)
+			l.fail(wrongRead, "%v counts %d keys with the prefix %s after entry %d; expected %d", m.id, got, s.Key, at, want)
 		}
 		l.checkList(m.id, listAll(m.Store), at)
 	}
@@ -281,6 +281,6 @@ func (l *ledger) checkMemory(m replica, e raft.Entry) {
 		size += keyBytesMin + len(entry.Key) + len(entry.Item.Value)
 	}
 	if size > l.plan.Memory {
-		l.fail("memory", "%v has %d bytes of data after entry %d, but memory for only %d", m.id, size, e.Index, l.plan.Memory)
+		l.fail(memoryExceeded, "%v has %d bytes of data after entry %d, but memory for only %d", m.id, size, e.Index, l.plan.Memory)
 	}
 }

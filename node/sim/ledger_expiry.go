@@ -46,14 +46,14 @@ func (l *ledger) checkTick(m replica, e raft.Entry, tick toldTime) {
 		}
 		switch _, exists, _ := m.Get(t.key); {
 		case !exists && l.clock.now-t.written < t.ttl:
-			l.fail("expiry", "entry %d deleted key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, l.clock.now-t.written, t.index, t.ttl)
+			l.fail(earlyExpiry, "entry %d deleted key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, l.clock.now-t.written, t.index, t.ttl)
 		case !exists && time.Duration(t.ticks-1)*upkeep.StepMax < t.ttl:
-			l.fail("expiry", "entry %d deleted key %s with TTL %v after only %d ticks, so a pause was counted",
+			l.fail(earlyExpiry, "entry %d deleted key %s with TTL %v after only %d ticks, so a pause was counted",
 				e.Index, t.key, t.ttl, t.ticks)
 		case !exists:
 			gone = append(gone, *t)
 		case t.counted >= t.ttl:
-			l.fail("expiry", "the key %s from entry %d has the TTL %v, but still exists after entry %d, when leaders have counted %v", t.key, t.index, t.ttl, e.Index, t.counted)
+			l.fail(lateExpiry, "the key %s from entry %d has the TTL %v, but still exists after entry %d, when leaders have counted %v", t.key, t.index, t.ttl, e.Index, t.counted)
 		}
 	}
 
@@ -63,6 +63,6 @@ func (l *ledger) checkTick(m replica, e raft.Entry, tick toldTime) {
 	}
 
 	if m.Len() != l.model.present {
-		l.fail("expiry", "entry %d deleted a key that has no TTL", e.Index)
+		l.fail(earlyExpiry, "entry %d deleted a key that has no TTL", e.Index)
 	}
 }

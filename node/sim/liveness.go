@@ -62,7 +62,7 @@ func (l *liveness) chooseCore() {
 	}
 
 	if len(l.membership.configurations()) == 0 { // without a configuration, quorumOf would accept any set of nodes as a majority
-		l.fail("members", "no node has a configuration: too many nodes lost their disks and returned with their old ids")
+		l.fail(lostChange, "no node has a configuration: too many nodes lost their disks and returned with their old ids")
 		return
 	}
 
@@ -132,7 +132,8 @@ func (l *liveness) checkProgress() {
 	}
 
 	if l.clock.now > l.until {
-		l.fail("liveness", "%s, %v after the faults ended", cmp.Or(why, "elections did not stop"), liveWithin)
+		l.fail(unavailable, "%s, %v after the faults ended", cmp.Or(why, "elections did not stop"), liveWithin)
+		l.failure.NodeError = quoteRepeatedError(l.cluster.core, l.clock.now)
 		return
 	}
 	l.clock.later(liveEvery, l.checkProgress)
@@ -172,41 +173,13 @@ func (l *liveness) missing() string {
 		return "the leader has not committed an acknowledged entry"
 	}
 
-	hash, index := leader.store.HashAt()
 	for _, m := range l.cluster.core {
-		at, member := leader.config.Find(m.id)
-		if !member {
-			continue
-		}
-		if !m.up {
-			return "a healed node is down"
-		}
-		if m.raft.Unconfirmed() {
-			return "the vote of a healed node with an older copy of its disk still does not count"
-		}
-		if m.raft.Leader() != leader.id {
-			return "a healed node does not follow the leader"
-		}
-		if !m.driver.Status().CaughtUp { // a rolling update waits for this status after each restart
-			return "a healed node does not report that it has caught up"
-		}
-		if l.snapshotDue(m) {
-			return "a healed node does not take a new snapshot"
-		}
-		if m.unanswered > 0 {
-			return "a healed node has not answered a request sent during the faults"
-		}
-		if at.Address != m.address {
-			return "the configuration has an old address of a healed node"
-		}
-		if m.moves > 0 {
-			l.mark("new-address-committed")
-		}
-		if other, i := m.store.HashAt(); i != index || other != hash {
-			return "the healed nodes have different states"
+		if why := l.lag(m, leader); why != "" {
+			return m.id.String() + " " + why
 		}
 	}
 
+	_, index := leader.store.HashAt()
 	if index != r.Committed() || r.Committed() != r.LastIndex() {
 		return "the leader has uncommitted or unapplied entries"
 	}
@@ -215,6 +188,37 @@ func (l *liveness) missing() string {
 		return m.Learner && slices.Contains(l.cluster.core, l.cluster.current(m.ID))
 	}) {
 		return "a learner was not promoted"
+	}
+	return ""
+}
+
+// lag returns the way in which a healed node is behind the leader, or an empty string.
+func (l *liveness) lag(m, leader *node) string {
+	at, isMember := leader.config.Find(m.id)
+	switch {
+	case !isMember:
+		return ""
+	case !m.up:
+		return "is down"
+	case m.raft.Unconfirmed():
+		return "runs on an older copy of its disk, and its vote still does not count"
+	case m.raft.Leader() != leader.id:
+		return "does not follow the leader"
+	case !m.driver.Status().CaughtUp: // a rolling update waits for this status after each restart
+		return "does not report that it has caught up"
+	case l.snapshotDue(m):
+		return "does not take a new snapshot"
+	case m.unanswered > 0:
+		return "has not answered a request sent during the faults"
+	case at.Address != m.address:
+		return "has an old address in the configuration"
+	case m.moves > 0:
+		l.mark("new-address-committed")
+	}
+
+	hash, index := leader.store.HashAt()
+	if other, i := m.store.HashAt(); i != index || other != hash {
+		return "and the leader have different states"
 	}
 	return ""
 }

@@ -45,7 +45,7 @@ func (t *logTrial) check() {
 			t.cutAt, replaced = t.calls+1+rng.Uint64N(pick(rng, uint64(4), 10, 30)), rng.IntN(4)
 		}
 		if err := t.round(raft.Index(replaced)); err != nil {
-			t.fail("disk", "the log of %v cannot be used again: %v", t.id, err)
+			t.fail(corruptLog, "the log of %v cannot be used again: %v", t.id, err)
 		}
 		if left > 0 && rng.oneIn(2) {
 			t.Crash(t.chance)
@@ -59,7 +59,7 @@ func (t *logTrial) check() {
 func (t *logTrial) checkFiles() {
 	names, err := t.List(dataDir)
 	if files := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") }); err != nil || len(files) != 1 {
-		t.fail("disk", "the log of %v needs only its last file, but has the files %v (error: %v)", t.id, files, err)
+		t.fail(diskLeak, "the log of %v needs only its last file, but has the files %v (error: %v)", t.id, files, err)
 	}
 }
 

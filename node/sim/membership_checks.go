@@ -16,7 +16,7 @@ func (s *membership) checkConfiguration(m *node) {
 	r := m.raft
 	now := r.Configuration()
 	if term, ok := r.TermAt(m.config.index); r.ConfigurationIndex() < m.config.index && (m.config.index <= m.committed || ok && term == m.config.term) {
-		s.fail("members", "%v uses the configuration of entry %d, but its log has a newer configuration in entry %d", m.id, r.ConfigurationIndex(), m.config.index)
+		s.fail(lostChange, "%v uses the configuration of entry %d, but its log has a newer configuration in entry %d", m.id, r.ConfigurationIndex(), m.config.index)
 	}
 	if r.Role() == raft.Leader && m.role == raft.Leader && m.term == r.Term() && r.ConfigurationIndex() > m.config.index {
 		s.checkChange(m)
@@ -24,15 +24,15 @@ func (s *membership) checkConfiguration(m *node) {
 
 	for _, member := range now.Members {
 		if slices.Contains(now.Removed, member.ID) {
-			s.fail("members", "%v uses the configuration of entry %d, which contains the removed id %v", m.id, r.ConfigurationIndex(), member.ID)
+			s.fail(zombieMember, "%v uses the configuration of entry %d, which contains the removed id %v", m.id, r.ConfigurationIndex(), member.ID)
 		}
 		if other, _ := now.FindAddress(member.Address); other.ID != member.ID {
-			s.fail("members", "%v uses the configuration of entry %d, in which %v and %v have the address %s", m.id, r.ConfigurationIndex(), other.ID, member.ID, member.Address)
+			s.fail(unsafeChange, "%v uses the configuration of entry %d, in which %v and %v have the address %s", m.id, r.ConfigurationIndex(), other.ID, member.ID, member.Address)
 		}
 		before, known := m.config.Find(member.ID)
 		if other := s.cluster.byID[member.ID]; r.Role() == raft.Leader && known && before.Learner && !member.Learner &&
 			other.up && s.cluster.hasItsData(member.ID) && other.raft.DurableIndex() < m.committed {
-			s.fail("members", "%v promoted %v, which has entries up to %d; entries up to %d are committed", m.id, other.id, other.raft.DurableIndex(), m.committed)
+			s.fail(unsafeChange, "%v promoted %v, which has entries up to %d; entries up to %d are committed", m.id, other.id, other.raft.DurableIndex(), m.committed)
 		}
 	}
 }
@@ -43,10 +43,10 @@ func (s *membership) checkChange(m *node) {
 	s.mark("change-checked")
 	r := m.raft
 	if m.config.index > r.Committed() {
-		s.fail("members", "%v changed the members at entry %d before the change at entry %d was committed", m.id, r.ConfigurationIndex(), m.config.index)
+		s.fail(unsafeChange, "%v changed the members at entry %d before the change at entry %d was committed", m.id, r.ConfigurationIndex(), m.config.index)
 	}
 	if term, _ := r.TermAt(r.Committed()); term != r.Term() {
-		s.fail("members", "%v changed the members at entry %d before it had committed an entry of its term %d", m.id, r.ConfigurationIndex(), r.Term())
+		s.fail(unsafeChange, "%v changed the members at entry %d before it had committed an entry of its term %d", m.id, r.ConfigurationIndex(), r.Term())
 	}
 }
 
@@ -55,7 +55,7 @@ func (s *membership) checkRemoved() {
 	s.mark("removed-stays-removed-checked")
 	for _, member := range s.committed.Members {
 		if s.removed[member.ID] {
-			s.fail("members", "%v is a member again from entry %d on, although its removal had succeeded", member.ID, s.committed.index)
+			s.fail(zombieMember, "%v is a member again from entry %d on, although its removal had succeeded", member.ID, s.committed.index)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (s *membership) checkRemoved() {
 func (s *membership) checkAnsweredChange(m *node, change raft.Change, at raft.Index) {
 	s.mark("answered-change-checked")
 	if at > s.cluster.committed() || !slices.ContainsFunc(s.logged, func(t configured) bool { return t.index == at && hasChange(t.Configuration, change) }) {
-		s.fail("members", "%v reported success for %v %v at entry %d, but no committed entry has this change (last committed: %d)", m.id, change.Type, change.Member.ID, at, s.cluster.committed())
+		s.fail(lostChange, "%v reported success for %v %v at entry %d, but no committed entry has this change (last committed: %d)", m.id, change.Type, change.Member.ID, at, s.cluster.committed())
 	}
 }
 
@@ -92,7 +92,7 @@ func (s *membership) checkSameMembers(m *node) {
 	}
 	s.mark("same-members-checked")
 	if !slices.Equal(first.Members, m.config.Members) || !slices.Equal(first.Removed, m.config.Removed) {
-		s.fail("members", "%v has the members %v from the committed entry %d, but another node had the members %v", m.id, m.config.Configuration, m.config.index, first)
+		s.fail(divergentMembers, "%v has the members %v from the committed entry %d, but another node had the members %v", m.id, m.config.Configuration, m.config.index, first)
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *membership) checkCampaign(m *node) {
 		s.mark("removed-node-campaigns")
 	}
 	if _, member := r.Configuration().Find(m.id); !member && r.ConfigurationIndex() <= r.Committed() && r.LastIndex() == r.Committed() {
-		s.fail("members", "%v started an election, although its removal at entry %d and all its other entries are committed", m.id, r.ConfigurationIndex())
+		s.fail(zombieMember, "%v started an election, although its removal at entry %d and all its other entries are committed", m.id, r.ConfigurationIndex())
 	}
 }
 
@@ -121,6 +121,6 @@ func (s *membership) checkLeaderIsMember(m *node) {
 	case m.leadsUntil == 0:
 		m.leadsUntil = r.LastIndex()
 	case r.Committed() >= m.leadsUntil:
-		s.fail("members", "%v is still the leader, although its removal at entry %d is committed", m.id, r.ConfigurationIndex())
+		s.fail(zombieMember, "%v is still the leader, although its removal at entry %d is committed", m.id, r.ConfigurationIndex())
 	}
 }

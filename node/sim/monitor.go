@@ -52,13 +52,13 @@ func (o *monitor) exiting(m *node) {
 func (o *monitor) handled(m *node) {
 	r := m.raft
 	if err := o.safety.Observe(r); err != nil {
-		o.fail("figure-3", "%v", err)
+		o.fail(anomalyOfProperty(err), "%v", err)
 		return
 	}
 	m.audit.checkDurable(r)
 	o.checkCatchUp(m)
 	if d := m.driver.Differences(); len(d) > 0 {
-		o.fail("ledger", "%v found that its state differs from the states of other nodes: %+v", m.id, d)
+		o.fail(divergentState, "%v found that its state differs from the states of other nodes: %+v", m.id, d)
 		return
 	}
 	if r.ConfigurationIndex() != m.config.index {
@@ -125,7 +125,7 @@ func (o *monitor) checkCatchUp(m *node) {
 		}
 		o.mark("snapshot-taken-during-a-transfer")
 		if p.Next < r.FirstIndex() {
-			o.fail("catch-up", "%v sends %v a snapshot up to entry %d, but its log begins only at entry %d", m.id, other.ID, p.Next-1, r.FirstIndex())
+			o.fail(compactedTooEarly, "%v sends %v a snapshot up to entry %d, but its log begins only at entry %d", m.id, other.ID, p.Next-1, r.FirstIndex())
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (o *monitor) checkTransportMembers(m *node) {
 		}
 	}
 	if !equal || n < len(m.others) {
-		o.fail("members", "the transport of %v has the members %v, but Raft has the configuration %v", m.id, m.others, members)
+		o.fail(divergentMembers, "the transport of %v has the members %v, but Raft has the configuration %v", m.id, m.others, members)
 	}
 }
 
@@ -157,10 +157,10 @@ func (o *monitor) checkStatus(m *node, s driver.Status) {
 	leader, _ := c.Find(r.Leader())
 	switch {
 	case s.ConfigurationIndex != r.ConfigurationIndex() || !slices.Equal(s.Configuration.Members, c.Members) || !slices.Equal(s.Configuration.Removed, c.Removed):
-		o.fail("members", "the status of %v has the configuration %v of entry %d, but Raft has %v of entry %d", m.id, s.Configuration, s.ConfigurationIndex, c, r.ConfigurationIndex())
+		o.fail(staleStatus, "the status of %v has the configuration %v of entry %d, but Raft has %v of entry %d", m.id, s.Configuration, s.ConfigurationIndex, c, r.ConfigurationIndex())
 	case s.Role != r.Role() || s.Term != r.Term() || s.Leader != r.Leader() || s.LeaderAddress != leader.Address || s.Learner != self.Learner ||
 		s.Commit != r.Committed() || s.Last != r.LastIndex() || s.Applied > r.Committed():
-		o.fail("members", "the status of %v is %+v, but Raft is %v in term %d, follows %v, and has committed %d of %d entries", m.id, s, r.Role(), r.Term(), r.Leader(), r.Committed(), r.LastIndex())
+		o.fail(staleStatus, "the status of %v is %+v, but Raft is %v in term %d, follows %v, and has committed %d of %d entries", m.id, s, r.Role(), r.Term(), r.Leader(), r.Committed(), r.LastIndex())
 	}
 }
 
@@ -182,7 +182,7 @@ func (o *monitor) checkRefused(by *node, command []byte) {
 		}
 		for i := o.cluster.committed() + 1; i <= r.LastIndex(); i++ {
 			if e, ok := r.EntryAt(i); ok && bytes.Equal(e.Data, command) {
-				o.fail("ledger", "%v reported that a command definitely failed, but %v can still commit it at entry %d", by.id, m.id, i)
+				o.fail(rejectedTooEarly, "%v reported that a command definitely failed, but %v can still commit it at entry %d", by.id, m.id, i)
 			}
 		}
 	}

@@ -30,6 +30,7 @@ type node struct {
 	level    format.Level // format level of the installed release
 	installs int          // number of times that another release was installed
 	full     bool         // the disk is too full to reserve space
+	errors   errorLog
 
 	// life is the number of starts so far. Events and messages contain it, so that those of an earlier process can be ignored.
 	life uint32
@@ -116,6 +117,13 @@ func (m *node) replica() replica { return replica{m.store, m.id, m.level, m.ledg
 
 // runs reports whether the process of the given life is still running.
 func (m *node) runs(life uint32) bool { return m.up && m.life == life }
+
+// noteError adds an error of the second phase to the node's errorLog. The error may be nil.
+func (m *node) noteError(t task, err error) {
+	if err != nil && m.clock.healing {
+		m.errors.add(t, err, m.clock.now)
+	}
+}
 
 // draw adds the node's present state to the picture.
 func (m *node) draw() {
@@ -218,7 +226,7 @@ func once[T any](m *node, answer func(T, error)) func(T, error) {
 
 	return func(result T, err error) {
 		if answered {
-			m.fail("answers", "%v answered a request twice; the second answer is %v with the error %v", m.id, result, err)
+			m.fail(duplicateReply, "%v answered a request twice; the second answer is %v with the error %v", m.id, result, err)
 			return
 		}
 		if answered = true; counts {

@@ -38,7 +38,7 @@ func (m *node) launch() {
 		return
 	}
 	if m.logLost {
-		m.fail("start", "%v started without its log; it must not start, because it has forgotten its vote", m.id)
+		m.fail(unsafeStart, "%v started without its log; it must not start, because it has forgotten its vote", m.id)
 		return
 	}
 
@@ -162,6 +162,7 @@ func isDamage(err error) bool {
 // disk, if the disk has returned an injected error, or if the node's release is too old for its log.
 func (m *node) checkRefusedStart(err error) {
 	m.tell("%v did not start: %v", m.id, err)
+	m.noteError("start", err)
 	m.up = false
 
 	_, isTooNew := errors.AsType[*format.NewerError](err)
@@ -182,7 +183,7 @@ func (m *node) checkRefusedStart(err error) {
 		m.narrate("%v cannot start, because its disk refuses a write", m.id)
 		m.restartAfter(300 * time.Millisecond)
 	default:
-		m.fail("start", "%v did not start, although its disk was not damaged: %v", m.id, err)
+		m.fail(failedStart, "%v did not start, although its disk was not damaged: %v", m.id, err)
 	}
 }
 
@@ -200,7 +201,7 @@ func (m *node) checkStopped(err error) {
 		m.crash(false)
 		m.hooks.replaceDisk(m)
 	default:
-		m.fail("end", "%v stopped, although its disk had no error: %v", m.id, err)
+		m.fail(unexpectedExit, "%v stopped, although its disk had no error: %v", m.id, err)
 	}
 }
 

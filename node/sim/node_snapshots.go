@@ -27,6 +27,7 @@ func (c snapshots) Take(s raft.Snapshot, write func(io.Writer) error) {
 		err := m.snaps.Take(s, write)
 		if err != nil {
 			m.mark("snapshot-failed")
+			m.noteError("write a snapshot", err)
 			m.tell("%v could not write its snapshot of entries up to %d: %v", m.id, s.Index, err)
 		} else {
 			m.rot.written(s)
@@ -65,6 +66,7 @@ func (c snapshots) sendOne(message raft.Message) {
 		body, err = c.file(s)
 	}
 	if err != nil {
+		c.node.noteError("read its snapshot for a transfer", err)
 		c.sent(message.To, err)
 		return
 	}

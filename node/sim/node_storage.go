@@ -57,6 +57,7 @@ func (m *node) synced() {
 	err := m.writer.Sync()
 	if errors.Is(err, wal.ErrFull) {
 		m.mark("disk-full")
+		m.noteError("write its log", err)
 		if m.smallTill > 0 {
 			m.releaseLogSpace()
 		}
@@ -133,7 +134,7 @@ func (m *node) reserveSpace() {
 		m.smallTill, m.full = 0, false
 		m.driver.SetDiskFull(false, false)
 		if err := m.snaps.Reserve(0, 0); err != nil && !m.fs.refused {
-			m.fail("disk", "%v could not release the disk space that it reserved: %v", m.id, err)
+			m.fail(diskLeak, "%v could not release the disk space that it reserved: %v", m.id, err)
 		}
 		return
 	}
@@ -152,6 +153,6 @@ func (m *node) reserveSpace() {
 func (m *node) releaseLogSpace() {
 	m.mark("log-fills-the-disk")
 	if err := m.snaps.Release(); err != nil && !m.fs.refused {
-		m.fail("disk", "%v could not release the disk space that it reserved for the log: %v", m.id, err)
+		m.fail(diskLeak, "%v could not release the disk space that it reserved for the log: %v", m.id, err)
 	}
 }

@@ -116,7 +116,7 @@ func (p *Picture) HTML(r Result) string {
 	verdict, lead := "PASS", ""
 	if f := r.Failure; f != nil {
 		verdict = "FAIL " + f.Check
-		lead = fmt.Sprintf(`<p><b>%s</b>, after %v. The end of the diagram <a href="#failure">shows the failure</a>.</p>`, html.EscapeString(f.Message), f.At)
+		lead = fmt.Sprintf(`<p><b>%s</b>, after %v. The end of the diagram <a href="#failure">shows the failure</a>.</p>`, html.EscapeString(f.Title), f.At)
 		lead += "<pre>" + html.EscapeString(strings.Join(p.Story(r), "\n")) + "</pre>"
 	}
 	fmt.Fprintf(&d, pageHead, r.Plan.Seed, html.EscapeString(verdict), lead, r.Events, r.Virtual.Round(time.Microsecond), r.TraceHash, html.EscapeString(r.Faults.String()))

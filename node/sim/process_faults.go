@@ -129,11 +129,11 @@ func (p *processFaults) stop(m *node, downFor time.Duration) {
 		m.driver.Stop()
 		m.applier.Stop(m.work)
 		if n := m.unanswered - len(m.inbox.Reads) - len(m.inbox.Proposals); n != 0 { // Node.run answers the requests in the inbox
-			p.fail("answers", "%v stopped and left requests without an answer: %d", m.id, n)
+			p.fail(missingReply, "%v stopped and left requests without an answer: %d", m.id, n)
 		}
 		if !m.writing {
 			if err := m.log.Close(); err != nil && !m.fs.refused {
-				p.fail("end", "%v could not close its log when it stopped: %v", m.id, err)
+				p.fail(unexpectedExit, "%v could not close its log when it stopped: %v", m.id, err)
 			}
 		}
 		m.crashFor(false, downFor)

@@ -21,12 +21,15 @@ type recorder struct {
 }
 
 // fail records the violation that a check found, and ends the run. Only the first violation is recorded.
-func (r *recorder) fail(check, format string, args ...any) {
-	if r.failure == nil {
-		r.narrateFailure(check)
-		r.failure = &Failure{Check: check, Message: fmt.Sprintf(format, args...), At: r.clock.now}
-		r.tell("FAIL %s: %s", check, r.failure.Message)
+func (r *recorder) fail(a anomaly, format string, args ...any) {
+	if r.failure != nil {
+		return
 	}
+
+	r.narrateFailure(a)
+	message := fmt.Sprintf(format, args...)
+	r.failure = &Failure{Check: a.check, Title: a.name + ": " + message, Message: message, At: r.clock.now}
+	r.tell("FAIL %s: %s", a.check, message)
 }
 
 // sum mixes two numbers into the trace hash.

@@ -21,7 +21,7 @@ func (r replica) FormatLevel() format.Level { return r.level }
 
 func (r replica) Apply(e raft.Entry) any {
 	if e.Type == raft.EntryCommand && kv.Level(e.Data) > r.level {
-		r.ledger.fail("formats", "%v got entry %d, which needs format level %d, but its release has only level %d", r.id, e.Index, kv.Level(e.Data), r.level)
+		r.ledger.fail(unreadableEntry, "%v got entry %d, which needs format level %d, but its release has only level %d", r.id, e.Index, kv.Level(e.Data), r.level)
 	}
 
 	result := r.Store.Apply(e).(kv.Result)

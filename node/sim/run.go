@@ -37,8 +37,12 @@ type Result struct {
 // Failure is the first violation that a check found.
 type Failure struct {
 	Check   string // name of the check: figure-3, ledger, linearizability, liveness ...
+	Title   string // the name of the anomaly and the message, such as "Stale read: read 7 returned ..."
 	Message string
 	At      time.Duration
+
+	// NodeError quotes the error that a healed node has met again and again. Only a liveness failure can have one.
+	NodeError string
 }
 
 func (f *Failure) Error() string { return fmt.Sprintf("%s, after %v: %s", f.Check, f.At, f.Message) }

@@ -10,7 +10,7 @@ import (
 )
 
 // server stands for the HTTP server of each node: it passes requests to the driver, and checks how the driver ends them. It changes
-// the inbox of the node, and records proposals in the ledger.
+// the inbox and the errorLog of the node, and records proposals in the ledger.
 type server struct {
 	env
 	cluster *cluster
@@ -60,6 +60,7 @@ func (s *server) read(m *node, x *call, back func(answer)) {
 			return
 		}
 		if err != nil {
+			m.noteError(servingClients, err)
 			back(answer{err: err})
 			return
 		}
@@ -93,6 +94,7 @@ func (s *server) write(m *node, x *call, back func(answer)) {
 	}
 
 	s.propose(m, x.data, func(a driver.Applied, err error) {
+		m.noteError(servingClients, err)
 		s.checkMemoryRefusal(m, x, err)
 		result, _ := a.Result.(kv.Result) // there is none after an error
 		back(answer{Result: result, err: err})
@@ -119,14 +121,14 @@ func (s *server) propose(m *node, command []byte, answer func(driver.Applied, er
 func (s *server) checkReadIndex(m *node, c *call, index, floor raft.Index) {
 	s.mark("read-index-checked")
 	if index < floor {
-		s.fail("stale", "%v got the read index %d for read %d, but entry %d was committed before the read began", m.id, index, c.id, floor)
+		s.fail(staleRead, "%v got the read index %d for read %d, but entry %d was committed before the read began", m.id, index, c.id, floor)
 	}
 }
 
 // checkAddsData checks that a node with a full disk accepts deletes.
 func (s *server) checkAddsData(m *node, x *call) {
 	if x.kind == linearizability.Delete {
-		s.fail("ledger", "%v would refuse the delete #%d on a full disk", m.id, x.id)
+		s.fail(deleteOnFullDisk, "%v would refuse the delete #%d on a full disk", m.id, x.id)
 	}
 }
 
@@ -137,6 +139,6 @@ func (s *server) checkMemoryRefusal(m *node, x *call, err error) {
 	}
 	s.mark("memory-full")
 	if x.kind == linearizability.Delete {
-		s.fail("memory", "%v refused the delete #%d, because its memory is full", m.id, x.id)
+		s.fail(deleteOnFullMemory, "%v refused the delete #%d, because its memory is full", m.id, x.id)
 	}
 }

@@ -37,6 +37,9 @@ func (p *Picture) Story(r Result) (lines []string) {
 
 	told := slices.Concat([]milestone{{text: opening}}, p.lastMessages, p.milestones[omitted:])
 	slices.SortStableFunc(told, func(a, b milestone) int { return cmp.Compare(a.at, b.at) })
+	if r.Failure.NodeError != "" {
+		told = append(told, milestone{at: r.Failure.At, text: r.Failure.NodeError})
+	}
 	for _, m := range append(told, milestone{at: r.Failure.At, text: "violation: " + r.Failure.Message}) {
 		lines = append(lines, fmt.Sprintf("%.3f s  %s", m.at.Seconds(), m.text))
 	}
@@ -71,13 +74,13 @@ func (r *recorder) narrateCommit(leader *raft.Raft) {
 }
 
 // narrateFailure adds the state and the last message of the node that breaks a rule. The checks at the end of a run blame no single node.
-func (r *recorder) narrateFailure(check string) {
+func (r *recorder) narrateFailure(a anomaly) {
 	p, suspect := r.picture, r.clock.acting
 	if p == nil || suspect == nil || r.clock.over {
 		return
 	}
 
-	isIntact := suspect.driver != nil && check != "panic" && check != "invariant"
+	isIntact := suspect.driver != nil && a != nodePanic && a != brokenInvariant
 	if isIntact {
 		r.narrateRole(suspect.raft, "is "+suspect.raft.Role().String())
 	}

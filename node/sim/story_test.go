@@ -21,7 +21,7 @@ func TestTheStoryOfAFailureHasItsElectionsCommitsAndFaults(t *testing.T) {
 	picture := &Picture{}
 	w := newWorld(plan, Options{Picture: picture})
 	w.begin()
-	w.clock.later(800*time.Millisecond, func() { w.fail("planted", "a rule is broken") })
+	w.clock.later(800*time.Millisecond, func() { w.fail(lostWrite, "a rule is broken") })
 	w.runToEnd()
 
 	story := strings.Join(picture.Story(w.result()), "\n")

@@ -10,7 +10,7 @@ import (
 )
 
 // streams carries snapshots from node to node. A transfer has three steps: the offer, the data, and the answer. Its state is in its
-// events, and it changes only the snapshots and the inbox of the receiver.
+// events, and it changes only the snapshots, the inbox and the errorLog of the receiver.
 type streams struct {
 	env
 	cluster *cluster
@@ -77,6 +77,7 @@ func (s *streams) offer(t *transfer, travel time.Duration) {
 	to := t.to
 	if err := to.raft.CheckSnapshot(t.message); err != nil {
 		s.mark("snapshot-not-needed")
+		to.noteError("accept the leader's snapshot", err)
 		s.tell("%v refuses the snapshot of entries up to %d: %v", to.id, t.message.Index, err)
 		t.answer(err)
 		return
@@ -97,6 +98,7 @@ func (s *streams) offer(t *transfer, travel time.Duration) {
 func (s *streams) arrive(t *transfer) {
 	from, to, message := t.from, t.to, t.message
 	if err := driver.StageSnapshot(to.snaps, message, to.store, bytes.NewReader(t.body)); err != nil {
+		to.noteError("store the leader's snapshot", err)
 		s.tell("%v cannot store the snapshot of entries up to %d: %v", to.id, message.Index, err)
 		t.answer(err)
 		return

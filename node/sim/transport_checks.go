@@ -23,10 +23,10 @@ func (t *transport) checkStorm() {
 		t.second, t.inSecond = second, 0
 	}
 	if t.inSecond++; t.inSecond > stormInSecond {
-		t.fail("storm", "%d messages were sent in one second: the nodes are in an endless message loop", stormInSecond)
+		t.fail(messageStorm, "%d messages were sent in one second: the nodes are in an endless message loop", stormInSecond)
 	}
 	if t.flying > stormMessages {
-		t.fail("storm", "%d messages are in flight: the nodes are in an endless message loop", stormMessages)
+		t.fail(messageStorm, "%d messages are in flight: the nodes are in an endless message loop", stormMessages)
 	}
 }
 
@@ -50,7 +50,7 @@ func (t *transport) checkRepeated(from, to *node, message *raft.Message) {
 		return
 	}
 	if times := t.network.countRepeat(from.slot, to.slot, message.Term, p.Match); times > repeatedMax {
-		t.fail("storm", "%v has sent entry %d to %v %d times, although the link lost no message", from.id, p.Match+1, to.id, times)
+		t.fail(messageStorm, "%v has sent entry %d to %v %d times, although the link lost no message", from.id, p.Match+1, to.id, times)
 	}
 }
 
@@ -62,7 +62,7 @@ func (t *transport) checkTransfer(from, to *node, message *raft.Message) {
 		return
 	}
 	if to.up && t.cluster.hasItsData(message.To) && to.driver != nil && to.raft.LastIndex() < from.raft.LastIndex() {
-		t.fail("transfer", "%v transferred leadership to %v, which has entries only up to %d; the leader's last entry is %d", from.id, to.id, to.raft.LastIndex(), from.raft.LastIndex())
+		t.fail(unsafeTransfer, "%v transferred leadership to %v, which has entries only up to %d; the leader's last entry is %d", from.id, to.id, to.raft.LastIndex(), from.raft.LastIndex())
 	}
 }
 
@@ -82,6 +82,6 @@ func (t *transport) checkConfirmedEntries(from, to *node, message *raft.Message)
 	have, ok := follower.TermAt(message.Index)
 	want, known := leader.TermAt(message.Index)
 	if message.Index > leader.LastIndex() || ok && known && have != want {
-		t.fail("match", "%v confirmed entry %d to the leader %v, but the entry has term %d on the follower and term %d on the leader", from.id, message.Index, to.id, have, want)
+		t.fail(falseAck, "%v confirmed entry %d to the leader %v, but the entry has term %d on the follower and term %d on the leader", from.id, message.Index, to.id, have, want)
 	}
 }

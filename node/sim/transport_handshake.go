@@ -16,13 +16,14 @@ func (m *node) announce() bool {
 	if m.announced.Count > 0 {
 		return true
 	}
-	if m.lineage.Announceable() != nil {
+	if err := m.lineage.Announceable(); err != nil {
+		m.noteError("record its start", err)
 		m.mark("start-not-written")
 		return false
 	}
 	var err error
 	if m.announced, err = lineage.ParseAnnouncement(m.lineage.Announce()); err != nil {
-		m.fail("lineage", "the other nodes cannot read what %v announces: %v", m.id, err)
+		m.fail(refusedPeer, "the other nodes cannot read what %v announces: %v", m.id, err)
 	}
 	return err == nil
 }
@@ -78,7 +79,7 @@ func (m *node) awaitsLineage() bool { return m.admitting && m.announced.Count ==
 // delay, the operator replaces this disk, as the log message of m advises.
 func (t *transport) excludeOlderCopy(by, m *node, err error) {
 	if !m.forgot {
-		t.fail("lineage", "%v refused %v as an older copy, but the disk of the refused node lost nothing: %v", by.id, m.id, err)
+		t.fail(refusedPeer, "%v refused %v as an older copy, but the disk of the refused node lost nothing: %v", by.id, m.id, err)
 		return
 	}
 	if m.excluded {

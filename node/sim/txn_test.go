@@ -33,9 +33,9 @@ func txnWorld(t *testing.T, seed uint64) *world {
 	return newWorld(p, Options{})
 }
 
-// anomaly runs a cluster, and returns the first check that failed and the anomaly in the answers to the clients. The checks that look into
+// findAnomaly runs a cluster, and returns the first check that failed and the anomaly in the answers to the clients. The checks that look into
 // the nodes often fail before a client can notice a bug, so the run continues after them.
-func anomaly(w *world) (check, named string) {
+func findAnomaly(w *world) (check, named string) {
 	w.begin()
 	for !w.clock.over && w.clock.now < w.plan.Until {
 		if w.loop(); w.failure != nil {
@@ -51,7 +51,7 @@ func anomaly(w *world) (check, named string) {
 func TestTransactionsShowNoAnomalyAcrossRestarts(t *testing.T) {
 	for seed := range uint64(3) {
 		w := txnWorld(t, seed)
-		if check, named := anomaly(w); check != "" || !w.marks["transactions-checked"] || !w.marks["restored-state-checked"] {
+		if check, named := findAnomaly(w); check != "" || !w.marks["transactions-checked"] || !w.marks["restored-state-checked"] {
 			t.Errorf("seed %d: the failed check is %q and the anomaly %q; want none, and checked transactions and snapshots", seed, check, named)
 		}
 	}
@@ -74,7 +74,7 @@ func TestPlantedBugsInTransactionsAreFoundAndNamed(t *testing.T) {
 			for seed := range uint64(txnSeeds) {
 				w := txnWorld(t, seed)
 				c.plant(w)
-				check, named := anomaly(w)
+				check, named := findAnomaly(w)
 				if found = append(found, named); check == c.check && strings.HasPrefix(named, c.anomaly) {
 					return
 				}

@@ -177,7 +177,7 @@ var diskViolations = []violation{
 				_, err = f.WriteAt([]byte("?"), 230) // offset 230 is inside the first entry of the log
 			}
 			if err != nil {
-				w.fail("test", "%v", err)
+				panic(err)
 			}
 			m.restartAfter(time.Millisecond)
 		})

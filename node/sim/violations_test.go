@@ -21,6 +21,19 @@ type violation struct {
 	violate           func(*world)
 }
 
+// run plants the violation in a small cluster, and returns the failure of the run.
+func (v violation) run(t *testing.T) *Failure {
+	w := smallWorld(t)
+	if v.check == "ledger" || v.check == "stale" {
+		w.machine(0).Apply(put(1, "one", ""))
+	}
+	v.violate(w)
+	if w.failure == nil {
+		w.runToEnd()
+	}
+	return w.failure
+}
+
 // duringRun returns a function that calls `violate` as soon as a leader has committed more than ten entries.
 func duringRun(violate func(*world, *node)) func(*world) {
 	return func(w *world) {
@@ -260,7 +273,7 @@ var livenessViolations = []violation{
 	{"the healed nodes cannot exchange messages", "liveness", "no leader was elected", func(w *world) {
 		w.clock.later(w.plan.Until+2*time.Millisecond, func() { w.network.cutAll(func(int, int) bool { return true }, 1) })
 	}},
-	{"one healed node is cut off", "liveness", "a healed node does not follow the leader", healed(func(w *world) {
+	{"one healed node is cut off", "liveness", "does not follow the leader", healed(func(w *world) {
 		alone := w.other(w.cluster.leader())
 		w.network.cutAll(func(from, to int) bool { return from == alone.slot || to == alone.slot }, 1)
 	})},
@@ -339,16 +352,8 @@ func TestEachCheckFindsItsViolation(t *testing.T) {
 	testenv.Long(t)
 	for _, v := range slices.Concat(ledgerViolations, membershipViolations, messageViolations, diskViolations, historyViolations, livenessViolations, keyViolations) {
 		t.Run(v.name, func(t *testing.T) {
-			w := smallWorld(t)
-			if v.check == "ledger" || v.check == "stale" {
-				w.machine(0).Apply(put(1, "one", ""))
-			}
-			v.violate(w)
-			if w.failure == nil {
-				w.runToEnd()
-			}
-			if w.failure == nil || w.failure.Check != v.check || !strings.Contains(w.failure.Message, v.text) {
-				t.Fatalf("the run ended with %v; want a failure of the check %s with a message that contains %q", w.failure, v.check, v.text)
+			if f := v.run(t); f == nil || f.Check != v.check || !strings.Contains(f.Message, v.text) {
+				t.Fatalf("the run ended with %v; want a failure of the check %s with a message that contains %q", f, v.check, v.text)
 			}
 		})
 	}

@@ -125,12 +125,12 @@ func (c *watcher) check(text []byte) {
 		Changes              []change
 	}
 	if err := json.Unmarshal(text, &line); err != nil || line.Index > c.ledger.last() {
-		c.fail("watch", "%v sent a line that is not JSON, or refers to an entry that no node has applied: %.200s", c.node.id, text)
+		c.fail(wrongEvent, "%v sent a line that is not JSON, or refers to an entry that no node has applied: %.200s", c.node.id, text)
 		return
 	}
 
 	if line.Index < c.at || line.Index == c.at && line.Type == "change" || line.Index < c.floor && line.Type != "change" {
-		c.fail("watch", "%v went back in time: it sent the line %s for entry %d, but the watcher had entry %d, and entry %d was committed before it asked",
+		c.fail(reorderedEvent, "%v went back in time: it sent the line %s for entry %d, but the watcher had entry %d, and entry %d was committed before it asked",
 			c.node.id, line.Type, line.Index, c.at, c.floor)
 	}
 
@@ -138,10 +138,10 @@ func (c *watcher) check(text []byte) {
 	case "reset":
 		c.mark("watch-reset-" + line.Reason)
 		if c.state != nil {
-			c.fail("watch", "%v restarted a state before completing it", c.node.id)
+			c.fail(wrongEvent, "%v restarted a state before completing it", c.node.id)
 		}
 		if line.Reason == "other_cluster" {
-			c.fail("watch", "%v does not know the cursor of entry %d", c.node.id, c.cursor.Index)
+			c.fail(needlessReset, "%v does not know the cursor of entry %d", c.node.id, c.cursor.Index)
 		}
 		if line.Reason == "prefix_deleted" {
 			c.checkPrefixReset()
@@ -180,7 +180,7 @@ func (c *watcher) expected(index raft.Index) []change {
 func (c *watcher) checkNothingUpTo(index raft.Index, claim string) {
 	for i := c.at + 1; i <= index; i++ {
 		if lost := c.expected(i); len(lost) > 0 {
-			c.fail("watch", "a watcher at %v %s %d, but lacks the change of the key %s in entry %d", c.node.id, claim, index, lost[0].Key, i)
+			c.fail(missedEvent, "a watcher at %v %s %d, but lacks the change of the key %s in entry %d", c.node.id, claim, index, lost[0].Key, i)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (c *watcher) checkChanges(index raft.Index, got []change) {
 		slices.SortFunc(got, byKey)
 	}
 	if len(want) == 0 || !slices.Equal(got, want) {
-		c.fail("watch", "%v sent the changes %+v for entry %d; expected %+v", c.node.id, got, index, want)
+		c.fail(wrongEvent, "%v sent the changes %+v for entry %d; expected %+v", c.node.id, got, index, want)
 	}
 }
 
@@ -210,7 +210,7 @@ func (c *watcher) checkState(index raft.Index) {
 			want = v.change(key)
 		}
 		if got := c.state[key]; got != want {
-			c.fail("watch", "%v sent the key %s as %+v in the state after entry %d; expected %+v", c.node.id, key, got, index, want)
+			c.fail(wrongEvent, "%v sent the key %s as %+v in the state after entry %d; expected %+v", c.node.id, key, got, index, want)
 		}
 	}
 	c.state = nil
@@ -220,7 +220,7 @@ func (c *watcher) checkState(index raft.Index) {
 // application its whole state.
 func (c *watcher) checkPrefixReset() {
 	if !slices.ContainsFunc(c.ledger.model.deletions, c.awaits) {
-		c.fail("watch", "%v has reset a watcher of %q for a deleted prefix, but none concerns it after entry %d", c.node.id, c.filter.Key, c.at)
+		c.fail(needlessReset, "%v has reset a watcher of %q for a deleted prefix, but none concerns it after entry %d", c.node.id, c.filter.Key, c.at)
 	}
 }
 

@@ -117,7 +117,7 @@ func (w *world) loop() {
 
 	for w.running() {
 		if len(w.clock.queue) == 0 {
-			w.fail("simulator", "no event is left in the queue")
+			w.fail(simulatorBug, "no event is left in the queue")
 			return
 		}
 		w.step()
@@ -148,12 +148,12 @@ func (w *world) interrupted(p any) {
 		return
 	}
 
-	check := "panic"
+	found := nodePanic
 	if _, isText := p.(string); isText { // package raft panics with a string if an invariant does not hold
-		check = "invariant"
+		found = brokenInvariant
 	}
 	w.tell("%s", debug.Stack())
-	w.fail(check, "%v", p)
+	w.fail(found, "%v", p)
 }
 
 func (w *world) result() Result {

@@ -6,11 +6,19 @@ package rafttest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"raftlab/raft"
+)
+
+// An error of Observe wraps the property that is violated. Any other error means that a committed entry is lost or replaced.
+var (
+	ErrElectionSafety   = errors.New("election safety")
+	ErrLeaderAppendOnly = errors.New("leader append-only")
+	ErrLogMatching      = errors.New("log matching")
 )
 
 // Checker checks the five properties of Figure 3 over all nodes of a cluster. Call Observe after each event of a node.
@@ -143,7 +151,7 @@ func (c *Checker) followLog(s *nodeState) (mismatch, err error) {
 	}
 	// Leader Append-Only: "a leader never overwrites or deletes entries in its log".
 	if agreed < s.last() && s.role == raft.Leader && r.Role() == raft.Leader && r.Term() == s.term {
-		return nil, fmt.Errorf("leader append-only: %v, leader of term %d, no longer has entry %d of term %d", s.id, s.term, agreed+1, s.terms[agreed+1-base])
+		return nil, fmt.Errorf("%w: %v, leader of term %d, no longer has entry %d of term %d", ErrLeaderAppendOnly, s.id, s.term, agreed+1, s.terms[agreed+1-base])
 	}
 	s.terms = s.terms[:agreed-base+1]
 	from := agreed
@@ -174,7 +182,7 @@ func (c *Checker) logMatching(s *nodeState, e raft.Entry, prev raft.Term) error 
 	same := f.entry.Index == e.Index && f.entry.Type == e.Type && len(f.entry.Data) == len(e.Data) &&
 		(len(e.Data) == 0 || &f.entry.Data[0] == &e.Data[0] || bytes.Equal(f.entry.Data, e.Data))
 	if !same || f.prev != prev {
-		return fmt.Errorf("log matching: entry %[2]d of term %[3]d, or the entry before it, differs between %[1]v and another log", s.id, e.Index, e.Term)
+		return fmt.Errorf("%w: entry %d of term %d, or the entry before it, differs between %v and another log", ErrLogMatching, e.Index, e.Term, s.id)
 	}
 	return nil
 }
@@ -184,9 +192,9 @@ func (c *Checker) logMatching(s *nodeState, e raft.Entry, prev raft.Term) error 
 // higher-numbered terms".
 func (c *Checker) checkElection(s *nodeState) error {
 	if other, ok := c.leaders[s.term]; ok && other.id != s.id {
-		return fmt.Errorf("election safety: %v and %v both led term %d", other.id, s.id, s.term)
+		return fmt.Errorf("%w: %v and %v both led term %d", ErrElectionSafety, other.id, s.id, s.term)
 	} else if other.over {
-		return fmt.Errorf("election safety: %v was elected twice in term %d", s.id, s.term)
+		return fmt.Errorf("%w: %v was elected twice in term %d", ErrElectionSafety, s.id, s.term)
 	}
 	c.leaders[s.term] = leadership{id: s.id}
 	c.leading = append(c.leading, s)

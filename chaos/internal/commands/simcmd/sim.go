@@ -182,7 +182,7 @@ func (o *options) one(p sim.Plan, how string, first *sim.Result, stdout io.Write
 		return o.unfinished(err, how, stdout)
 	}
 	if r.Failure != nil {
-		o.result.Title = r.Failure.Message
+		o.result.Title = r.Failure.Title
 		o.result.Story = options.Picture.Story(r)
 		fmt.Fprintln(stdout, strings.Join(o.result.Lines(), "\n"))
 		label := "trace   "
