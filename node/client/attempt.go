@@ -442,7 +442,7 @@ func (c *Client) recordIndex(index string, replayed bool) {
 //
 // chooseNode ignores a leader that is not in the list, because perhaps only the other nodes can reach its address. For this
 // client, the same address could even belong to another cluster. chooseNode also ignores a leader that has failed to answer this
-// client within the last silentTime, was too old for a request, or has refused the token.
+// client within the last silentTime, or has refused the token.
 func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return // the caller has canceled the call, so a missing answer proves nothing

@@ -27,7 +27,7 @@ func answerAs(w http.ResponseWriter, node string) {
 	w.Header().Set("ETag", `"1"`)
 }
 
-// onlyCalls answers the probes of a new client as a node of an earlier release does, and passes the other requests on.
+// onlyCalls answers the probes of a new client without naming a cluster, and passes the other requests on.
 func onlyCalls(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" {

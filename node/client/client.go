@@ -215,7 +215,7 @@ type Value struct {
 	// KeepTTL lets a write keep the time that the key has left. TTL then applies only if the key is new or permanent.
 	KeepTTL bool
 	// ExpiresIn is the time that the key has left, or up to half a second more. Get, List and Txn set this field. It is zero if the key
-	// does not expire, or the node runs a release that does not tell.
+	// does not expire.
 	ExpiresIn time.Duration
 	// IsLock means that the key is a contender of a lock or an election. Every read sets this field, and writes ignore it. A write to such a
 	// key fails with the code "key_is_lock"; to break the lock, delete the key.
@@ -258,12 +258,8 @@ func (c *Client) Get(ctx context.Context, key string) (Value, error) {
 	if v.Version == 0 {
 		return Value{}, noVersion(key)
 	}
-	v.keepUntoldTTL()
 	return v, nil
 }
-
-// keepUntoldTTL keeps a key from becoming permanent when its value is written back, if a node of the previous release has not told its TTL.
-func (v *Value) keepUntoldTTL() { v.KeepTTL = v.TTL == 0 && v.ExpiresIn != 0 }
 
 // Condition is a requirement for a write. The cluster checks the condition when it applies the write. If the condition does
 // not hold, the write changes nothing and returns ErrCondition.
@@ -312,8 +308,7 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 }
 
 // Renew starts the TTL of the key's last write anew. The value and the version stay, and only watches that ask for renewals get an event.
-// If the key is gone, or does not have the version of IfVersion, the error is ErrCondition. Renew needs a cluster in which every member has
-// this function; until then, repeat the Put.
+// If the key is gone, or does not have the version of IfVersion, the error is ErrCondition.
 func (c *Client) Renew(ctx context.Context, key string, conditions ...Condition) error {
 	w := renewCall(key)
 	w.conditions = conditions
@@ -334,7 +329,7 @@ func renewCall(key string) *call {
 // Delete removes a key, and reports whether it existed. A missing key is no error, except with IfVersion, the only condition that Delete
 // accepts. After an error, OutcomeOf tells whether the call took effect; with the outcome OK, only the report is lost, as in Txn.
 func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition) (deleted bool, err error) {
-	t := Txn{Then: []Op{OpDelete(key)}} // unlike the reply to DELETE, its result tells at a node of the previous release too
+	t := Txn{Then: []Op{OpDelete(key)}}
 	for _, condition := range conditions {
 		if len(conditions) > 1 || condition.version == 0 {
 			return false, &Error{Message: "Delete takes only one condition, IfVersion with a positive version; use Txn for others"}

@@ -32,7 +32,7 @@ type probe struct {
 	answered bool   // by any program
 	node     bool   // by raftd
 	ready    bool   // by raftd, with the status 200
-	cluster  string // empty if the node belongs to no cluster, or runs a release that does not tell
+	cluster  string // empty if the node belongs to no cluster, or a proxy has removed the header
 	err      error
 }
 

@@ -30,7 +30,7 @@ func (n *lockNode) reply(r *http.Request) (status, body string) {
 	case r.URL.Path == "/v1/watch":
 		return "403", ""
 	case r.URL.Query().Has("values"):
-		return "200", fmt.Sprintf(`{"keys":[{"key":%q,"etag":"7","ttl_ms":1,"content_type":"text/plain","value":"{\"token\":0}"}]}`, *n.key.Load())
+		return "200", fmt.Sprintf(`{"keys":[{"key":%q,"etag":"7","ttl_ms":1,"lock":true,"content_type":"text/plain","value":"{\"token\":0}"}]}`, *n.key.Load())
 	}
 	return "200", "{}"
 }

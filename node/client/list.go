@@ -133,7 +133,7 @@ type page struct {
 	entries []Entry
 	next    string // empty on the last page
 	index   Version
-	ahead   int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
+	ahead   int // contenders before that of lockqueue.HeaderContender; 0 if a proxy has removed that header
 	answer  *answer
 }
 
@@ -148,7 +148,6 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 			storedValue
 			ETag string
 			Size int
-			Lock *bool // nil for a permanent key, and from a node below format.Explicit
 		}
 		Prefixes []string
 		Next     string
@@ -168,11 +167,6 @@ func (c *Client) readPage(ctx context.Context, w *call) (page, error) {
 			return page{}, noVersion(k.Key)
 		}
 		v := k.value()
-		if k.Lock != nil {
-			v.IsLock = *k.Lock
-		} else {
-			v.IsLock = tokenOf(v) != 0 && strings.Contains(k.Key, "/") // as such a node decides
-		}
 		entries = append(entries, Entry{Key: k.Key, Value: v, Size: k.Size, IsLock: v.IsLock, Cursor: reply.Cursor})
 	}
 	for _, prefix := range reply.Prefixes {

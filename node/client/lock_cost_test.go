@@ -25,7 +25,7 @@ type queueNode struct {
 }
 
 func (n *queueNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const listed = `{"key":%q,"etag":"%d","ttl_ms":1,"content_type":"text/plain","value":"{\"token\":0}"}`
+	const listed = `{"key":%q,"etag":"%d","ttl_ms":1,"lock":true,"content_type":"text/plain","value":"{\"token\":0}"}`
 	n.requests.Add(1)
 	answerAs(w, r.Host)
 
@@ -134,7 +134,7 @@ func TestCloseEndsTheWaitForALock(t *testing.T) {
 	})
 }
 
-// Half of the waiters get whole lists, as from a node of an earlier release.
+// Half of the waiters get whole lists, because their proxy removes a header.
 func TestWaitersTakeTurnsWithoutReadingTheQueueOrOtherValues(t *testing.T) {
 	const waiters = 30
 	plain, ctx := connect(t, sharedNode(t)), within(t)

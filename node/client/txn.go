@@ -250,9 +250,10 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 			return TxnResult{}, outcomeIs(noVersion(r.Key), writes)
 		}
 		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value(), Deleted: r.Deleted, Kept: r.Kept}
-		if op.Get != nil || op.Add != nil {
-			t.Results[i].Value.keepUntoldTTL()
-		}
+
+		// A leader of 0.3.0 that has never reached one of its members tells no TTL in a writing transaction. The key must not become
+		// permanent when this value is written back.
+		t.Results[i].Value.KeepTTL = (op.Get != nil || op.Add != nil) && r.TTL == 0 && r.ExpiresIn != 0
 	}
 	return t, nil
 }

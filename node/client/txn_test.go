@@ -98,15 +98,12 @@ func TestDeleteReportsWhetherTheKeyExisted(t *testing.T) {
 	}
 }
 
-func TestAValueWhoseNodeTellsNoTTLKeepsItsTimeWhenItIsWrittenBack(t *testing.T) {
+func TestAResultWithoutATTLKeepsItsTimeWhenItIsWrittenBack(t *testing.T) {
 	c := connect(t, fakeNode(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("ETag", `"1"`)
-		w.Header().Set("Raft-Expires-In-Ms", "900")
 		_, _ = io.WriteString(w, `{"succeeded":true,"results":[{"existed":true,"version":1,"expires_in_ms":900}]}`)
 	}))
-	v, getErr := c.Get(within(t), "k")
 	result, err := c.Txn(within(t), client.Txn{Then: []client.Op{client.OpGet("k")}})
-	if getErr != nil || err != nil || !v.KeepTTL || !result.Results[0].Value.KeepTTL {
-		t.Errorf("Get returned %+v and %v, and Txn %+v and %v; want KeepTTL in both", v, getErr, result, err)
+	if err != nil || !result.Results[0].Value.KeepTTL {
+		t.Errorf("Txn returned %+v and %v, want KeepTTL", result, err)
 	}
 }

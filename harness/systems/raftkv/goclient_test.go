@@ -29,7 +29,7 @@ func (n *oneKeyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPut {
 		n.key = strings.TrimPrefix(r.URL.Path, "/v1/kv/")
 	}
-	fmt.Fprintf(w, `{"keys":[{"key":%q,"etag":"\"7\"","content_type":"application/json","ttl_ms":3600000,"value":"{\"token\":0}"}]}`, n.key)
+	fmt.Fprintf(w, `{"keys":[{"key":%q,"etag":"\"7\"","content_type":"application/json","ttl_ms":3600000,"lock":true,"value":"{\"token\":0}"}]}`, n.key)
 }
 
 func applicationOf(t *testing.T, n *oneKeyNode) *application {
