@@ -74,6 +74,7 @@ func (j *judge) checkEnd() {
 	j.run(checklist.LeftBehind, crashes.LeftBehind)
 }
 
+// checkFaults runs the checks that a cluster and an application have of their faults and assertions.
 func (j *judge) checkFaults() {
 	j.run(checklist.WholeSchedule, coverage.WithinLimit)
 	j.run(checklist.Assertions, crashes.Assertions)
@@ -88,6 +89,7 @@ func (j *judge) coverage(rec *record.Record) check.Report {
 	return coverage.Exercised(rec, j.model)
 }
 
+// checkEnvironment adds a report for each way in which the machine has failed the run.
 func (j *judge) checkEnvironment() {
 	for _, cause := range []string{j.rec.Failed.Slow, j.rec.Failed.Disk, j.rec.Failed.Full} {
 		if cause != "" {

@@ -105,6 +105,7 @@ func withNodeNames(rec record.Record) []linearizability.Operation {
 	return ops
 }
 
+// judge runs the checks, and completes the result.
 func (j *judge) judge(ctx context.Context) verdict.Result {
 	rec, r := j.rec, &j.result
 

@@ -12,6 +12,8 @@ import (
 	"raftlab/internal/harness/control"
 )
 
+// This file reads the assertions that nodes write with the Antithesis SDK.
+
 // Assertions summarizes the assertions that the nodes of a run have written.
 type Assertions struct {
 	Messages  int

@@ -36,8 +36,8 @@ type Effect struct {
 // A cut lasts until TCP has noticed the heal.
 func EffectOf(f fault.Record) Effect {
 	return Effect{
-		Interval: control.Interval{From: f.From, To: max(f.To, f.HealedAt, f.ResentAt)},
-		Number:   f.Number, Voters: f.Voters(), Learners: f.Learners, Leader: f.Leader,
+		From: f.From, To: max(f.To, f.HealedAt, f.ResentAt),
+		Number: f.Number, Voters: f.Voters(), Learners: f.Learners, Leader: f.Leader,
 		Lost: f.Effect, Lingers: f.Evidence.Waits, Fault: &f,
 	}
 }

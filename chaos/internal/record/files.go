@@ -15,6 +15,8 @@ import (
 	judging "raftlab/linearizability/judge"
 )
 
+// This file writes and reads record.json and run.json.
+
 const recordFile = "record.json"
 
 // savedRecordFile is record.json.

@@ -10,6 +10,8 @@ import (
 	"raftlab/internal/sets"
 )
 
+// This file says which promises a store needs in order to serve under some faults, such as PreVote during a partial partition.
+
 // NeededDuring is Needed for faults that are in force together.
 func NeededDuring(faults ...fault.Record) []liveness.Promise {
 	var effects []Effect

@@ -15,6 +15,8 @@ import (
 	"raftlab/linearizability"
 )
 
+// This file stores the Raft logs that the lab has read from the nodes.
+
 // raftLogFile contains the range of a node's Raft log that the lab has read after the last heal: first the range, then one line for each
 // write.
 const raftLogFile = "entries.jsonl"

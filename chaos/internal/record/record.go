@@ -219,7 +219,7 @@ type NodeLog struct {
 	Error string // why the log, or a part of it, cannot be read
 }
 
-// JudgedExits leaves out the kills with which the lab has halted the run.
+// JudgedExits returns each exit with its cause, without the kills with which the lab has halted the run.
 func (r Record) JudgedExits() []exits.Judged {
 	return sets.Filter(r.Ends.Judge(), func(e exits.Judged) bool { return r.Halt == nil || e.At < r.Halt.At })
 }

@@ -14,6 +14,8 @@ import (
 	"raftlab/internal/sets"
 )
 
+// This file reduces the timeline to actions: what the lab did to which nodes, and what that means for their statuses and replies.
+
 // Action is something that a fault or a plan did to some nodes.
 type Action struct {
 	control.Interval
@@ -83,6 +85,7 @@ func ActionsOf(t record.Timeline) (all []Action) {
 	return all
 }
 
+// actionOf returns the action of an injection.
 func actionOf(f fault.Record) Action {
 	a := Action{From: f.From, To: cmp.Or(f.To, Never), Nodes: f.Nodes, Clues: cluesOfKind(f.Fault.Kind), Name: string(f.Fault.Kind), Fault: &f}
 	if MomentOf(f) != "" {
@@ -162,7 +165,7 @@ var FaultClues = map[fault.Kind]Clue{
 	fault.Wipe:    ChangedMembers,
 }
 
-// cluesOfKind adds to FaultClues that the lab damages the files of a stopped node.
+// cluesOfKind returns what a kind of fault does to its nodes. The lab damages only the files of a stopped node.
 func cluesOfKind(kind fault.Kind) Clue {
 	return FaultClues[kind] | Restarted.Given(kind.DiskHarm() == fault.DamagedFiles)
 }

@@ -30,6 +30,7 @@ func Earliest(ctx context.Context, run Run, report linearizability.Report) (firs
 	return first, true
 }
 
+// findEarliest moves each named symptom to its earliest violation.
 func (s *separation) findEarliest(ctx context.Context, failed []Violation) {
 	var until time.Duration
 	for _, v := range s.named {

@@ -90,7 +90,8 @@ func (t *Trace) readAtDeposedLeader(m loss.Miss) bool {
 	return !splitBrain
 }
 
-// writeAtDeposedLeader needs a reply that cannot be stale, because the successor may have committed the write.
+// writeAtDeposedLeader reports whether a deposed leader acknowledged a write that is lost. It needs a reply that cannot be stale,
+// because the successor may have committed the write.
 func (t *Trace) writeAtDeposedLeader(m loss.Miss) bool {
 	if t.voidWrite(m.Wrong) {
 		return true
@@ -110,6 +111,7 @@ func (t *Trace) voidWrite(op operation) bool {
 	return loss.Wrote(op) && deposed && t.CalledLeader(op) && len(loss.Sightings(t.ByKey[op.Key], op)) == 0
 }
 
+// readAtNewLeader reports whether a new leader missed a write of an earlier term, before it had committed one of its own.
 func (t *Trace) readAtNewLeader(m loss.Miss) bool {
 	_, cameBack := t.Comeback(m)
 	term := t.StatusAfter(m.Wrong).Term
@@ -169,6 +171,7 @@ func (t *Trace) readAtLeader(m loss.Miss) bool {
 	return cameBack && ownWrite && t.LedThroughout(m.Wrong) && !t.Outdated(m.Wrong) && !t.contested(m.Wrong)
 }
 
+// readAtFollower reports whether a follower missed a write, and showed it later.
 func (t *Trace) readAtFollower(m loss.Miss) bool {
 	back, cameBack := t.Comeback(m)
 	follows := t.StatusBefore(m.Wrong).Role == "follower" && t.StatusAfter(m.Wrong).Role == "follower"

@@ -38,6 +38,7 @@ func (s *separation) recognizeRefusal(open []Violation) bool {
 	return false
 }
 
+// doubt sets aside the outcomes of some operations.
 func (s *separation) doubt(isDoubtful func(operation) bool) {
 	for _, op := range s.Operations {
 		if isDoubtful(op) {

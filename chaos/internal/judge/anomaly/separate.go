@@ -13,6 +13,8 @@ import (
 	"raftlab/linearizability/loss"
 )
 
+// This file tells the violations of one history apart, round by round.
+
 // The verdict does not depend on the further checks of a history, so they have small limits.
 const (
 	roundsMax    = 12
@@ -153,6 +155,7 @@ func (s *separation) has(symptom Symptom) bool {
 	return slices.ContainsFunc(s.named, func(v Violation) bool { return v.Symptom == symptom })
 }
 
+// name gives a violation a symptom, unless an earlier one has it.
 func (s *separation) name(v Violation, symptom Symptom) {
 	if !s.has(symptom) {
 		v.Symptom = symptom
@@ -177,8 +180,8 @@ func (s *separation) recognize(open []Violation) bool {
 	return false
 }
 
-// setAside keeps the final reads that are Settled, because they show what is lost. It also keeps each read of a value that no write can have left by then,
-// because no lag explains that.
+// setAside gives the replies that a symptom explains an unknown outcome. It keeps the settled final reads, because they show what is
+// lost, and each read of a value that no write can have left by then, because no lag explains that.
 func (s *separation) setAside(open []Violation, explains func(*Trace, operation) bool) {
 	ops := s.rest(open)
 	offered := firstOffers(ops)
@@ -238,7 +241,7 @@ func (s *separation) rest(open []Violation) (ops []operation) {
 	return ops
 }
 
-// result leaves out the symptoms that others imply.
+// result returns the named violations, without the symptoms that others imply.
 func (s *separation) result() []Violation {
 	precise := slices.ContainsFunc(s.named, func(v Violation) bool { return !v.Symptom.Vague() })
 

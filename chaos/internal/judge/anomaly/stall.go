@@ -62,6 +62,7 @@ func (r Run) stateOf(nodes []string, s liveness.Stall) string {
 	return slices.MaxFunc(roles, func(a, b string) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a, b)) })
 }
 
+// usualRole returns the role that a node reported most often during a stall.
 func (r Run) usualRole(node string, s liveness.Stall) string {
 	counts := map[string]int{}
 	usual := NoStatus

@@ -14,6 +14,8 @@ import (
 	"raftlab/linearizability/loss"
 )
 
+// This file answers who was the leader when, and what a node reported around an operation.
+
 const leaderRole = "leader"
 
 // Trace adds to a run who led when, and what the faults did to each node.
@@ -178,8 +180,8 @@ func (t *Trace) IsolatedUntil(op operation) time.Duration {
 	}
 
 	for _, r := range t.Reigns {
-		if r.From < op.Call && op.Call < ReignEnd(r) && !slices.Contains(r.Majority, t.Server(op)) {
-			return ReignEnd(r)
+		if r.From < op.Call && op.Call < reignEnd(r) && !slices.Contains(r.Majority, t.Server(op)) {
+			return reignEnd(r)
 		}
 	}
 	return 0
@@ -205,8 +207,8 @@ func (t *Trace) addReigns() {
 // HasLeader reports whether a node has won the election of a reign.
 func HasLeader(r chain.Reign) bool { return r.Leader != "" && !r.Item.Has(chain.Vote) }
 
-// ReignEnd includes the reads at the deposed leader, which a chain sends before it connects the next majority.
-func ReignEnd(r chain.Reign) time.Duration {
+// reignEnd returns when a reign ended. It includes the reads at the deposed leader, which a plan sends before it connects the next majority.
+func reignEnd(r chain.Reign) time.Duration {
 	for _, e := range r.Events {
 		if e.What == chain.Read {
 			return max(r.To, e.At)

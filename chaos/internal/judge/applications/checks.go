@@ -123,7 +123,7 @@ func Services(rec *record.Record, a *application.Record) (reports []check.Report
 	return reports
 }
 
-// checkService passes only a service that the lab has seen at work. Only a baseline tells that.
+// checkService checks that a service works again. It passes only one that the lab has seen at work, which only a baseline tells.
 func checkService(rec *record.Record, a *application.Record, name, service string) check.Report {
 	replicas := a.Of(service)
 	c := checkRecovery(rec, a, name, replicas[0].Watched())

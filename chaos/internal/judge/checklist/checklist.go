@@ -70,7 +70,7 @@ type Check struct {
 	Name     string
 	Class    string
 	Excuse   Failure         // decides which causes can explain a FAIL of the whole check
-	Symptom  anomaly.Symptom // empty if package diagnosis has none for it
+	Symptom  anomaly.Symptom // empty if package anomaly has none for it
 	Headline string          // of a report, unless the diagnosis has a title
 	FailsIf  string          // its row in the manual
 }

@@ -39,7 +39,7 @@ type tally struct {
 	load    []linearizability.Operation // in the order of loadgen.LoadByReturn
 	calm    calm
 	reads   map[string][]time.Duration // by node: when clients sent reads to it
-	inForce []record.State             // the states of this phase
+	inForce []record.State             // while each fault was completely in force
 	missing []string
 
 	exempt    []string // faults during which no node could lead
@@ -50,7 +50,7 @@ type tally struct {
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
 	faults, served, stale int
 	elected               []monitoring.Election
-	ofChains              int  // verified faults, which the field faults leaves out
+	ofPlans               int  // verified faults inside of plans, which `faults` leaves out
 	fixed                 bool // the leader of the system may be fixed
 }
 
@@ -65,8 +65,11 @@ type tally struct {
 // completed operations of each kind before the first fault and after the last one.
 func Exercised(rec *record.Record, model *duty.Model) check.Report {
 	load := loadgen.LoadByReturn(rec.History.Operations)
-	v := &tally{rec: rec, model: model, load: load, calm: withoutFault(rec.Faults, load), reads: readTimes(rec, load), inForce: duty.StatesIn(duty.InForce, rec.Faults)}
-	v.missing = append(NeverInjected(rec.Planned, rec.Faults), missedLeader(rec.Faults)...)
+	v := &tally{
+		rec: rec, model: model, load: load,
+		calm: withoutFault(rec.Faults, load), reads: readTimes(rec, load), inForce: duty.StatesIn(duty.InForce, rec.Faults),
+	}
+	v.missing = append(neverInjected(rec.Planned, rec.Faults), missedLeader(rec.Faults)...)
 	v.examineFaults()
 
 	c := check.Passing(len(load), v.looked())
@@ -109,7 +112,7 @@ func (v *tally) examineFaults() {
 		name := fmt.Sprintf("#%d (%s)", f.Number, flat.Name(f))
 		switch {
 		case f.Fault.Directs():
-			v.countChain(f)
+			v.countPlan(f)
 		case f.Evidence.Outcome != fault.Verified, record.IsIdle(f): // faultsProven reports a fault without evidence
 		case !duty.CouldServe(f, states), !duty.CouldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)
@@ -138,11 +141,12 @@ func (v *tally) examineFaults() {
 	}
 }
 
-// countChain demands nothing, because a chain sends its own operations, and its evidence says whether its situation arose.
-func (v *tally) countChain(f fault.Record) {
+// countPlan counts the faults and operations of a plan. It requires nothing, because a plan sends its own operations, and its evidence
+// says whether its situation arose.
+func (v *tally) countPlan(f fault.Record) {
 	for _, part := range v.model.Timeline.Listed {
 		if part.Number == f.Number && part.Evidence.Outcome == fault.Verified {
-			v.ofChains++
+			v.ofPlans++
 		}
 	}
 
@@ -153,7 +157,7 @@ func (v *tally) countChain(f fault.Record) {
 // looked describes what examineFaults has found.
 func (v *tally) looked() string {
 	verified := v.model.Timeline.Verified()
-	examined := v.faults + v.ofChains
+	examined := v.faults + v.ofPlans
 	faults := humanize.Count(verified, "fault")
 	if examined < verified {
 		faults = fmt.Sprintf("%d of %s", examined, faults)
@@ -318,6 +322,7 @@ func starved(f fault.Record, faults []fault.Record, ok int, c calm) string {
 	return ""
 }
 
+// aroundFaults requires operations of each kind before the first fault and after the last one.
 func aroundFaults(kinds []linearizability.Kind, faults []fault.Record, load []linearizability.Operation) (looked string, missing []string) {
 	first := faults[0].From
 	last := faults[0].To
@@ -413,7 +418,8 @@ func missedLeader(faults []fault.Record) []string {
 		humanize.List(missed))}
 }
 
-func NeverInjected(planned []string, faults []fault.Record) (missing []string) {
+// neverInjected describes each line of the schedule that the run has not reached.
+func neverInjected(planned []string, faults []fault.Record) (missing []string) {
 	for i, event := range planned {
 		if !slices.ContainsFunc(faults, func(f fault.Record) bool { return f.Number == i+1 }) {
 			missing = append(missing, fmt.Sprintf("fault #%d (%s) was never injected", i+1, event))

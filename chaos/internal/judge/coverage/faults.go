@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/record/flat"
 )
 
+// This file checks that each fault has evidence, and that the run got through its schedule.
+
 // Proven is the check "every fault proven". It also needs the verdict of the final reads, if the run has any, because only they show what
 // the faults have done to the data.
 func Proven(rec *record.Record, finalReads verdict.Verdict) check.Report {
@@ -63,7 +65,7 @@ func faultsProven(faults []fault.Record) check.Report {
 		missing = append(missing, "no fault was injected")
 	}
 	if len(missing) > 0 {
-		c = c.Inconclusive(strings.Join(missing, "; "))
+		return c.Inconclusive(strings.Join(missing, "; "))
 	}
 	return c
 }
@@ -117,11 +119,11 @@ func EarlyEnd(rec *record.Record) (c check.Report) {
 // Injected is the check "coverage" of an application, which need not serve anybody during a fault.
 func Injected(rec *record.Record, hasFailed bool) check.Report {
 	c := check.Passing(len(rec.Planned), fmt.Sprintf("%d of %s in the schedule", len(rec.Faults), humanize.Count(len(rec.Planned), "fault")))
-	missing := NeverInjected(rec.Planned, rec.Faults)
+	missing := neverInjected(rec.Planned, rec.Faults)
 	if len(missing) > 0 && hasFailed {
 		c = c.Uncovered("the lab injects no more faults after a failure")
 	} else if len(missing) > 0 {
-		c = c.Inconclusive(strings.Join(missing, "; "))
+		return c.Inconclusive(strings.Join(missing, "; "))
 	}
 	return c
 }

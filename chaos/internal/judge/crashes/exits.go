@@ -208,7 +208,7 @@ func lastLook(rec *record.Record) (h record.Healed) {
 	return h
 }
 
-// lastExit is zero if the record has none of the node.
+// lastExit returns the last exit of a node, or the zero value.
 func lastExit(rec *record.Record, node string) exits.Judged {
 	for _, e := range slices.Backward(rec.JudgedExits()) {
 		if e.Node == node {
@@ -218,6 +218,7 @@ func lastExit(rec *record.Record, node string) exits.Judged {
 	return exits.Judged{}
 }
 
+// crashes returns the first unexpected exit of each kind.
 func crashes(rec *record.Record) []exits.Judged { return firstExits(rec, exits.Crashed) }
 
 // firstExits returns the first exit with this verdict for each node, reason and exit code.
@@ -238,6 +239,7 @@ func firstExits(rec *record.Record, verdict exits.Verdict) (firsts []exits.Judge
 	return firsts
 }
 
+// described returns an exit as package logs identifies it.
 func described(e exits.Judged) logs.Exit {
 	return logs.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function, Calls: e.Calls}
 }

@@ -94,7 +94,7 @@ func (r Report) Violation() check.Violation {
 
 func (r Report) line() string { return mask.Plain(quoted(r.Text)) }
 
-// isAfter is true if the backend knows no times of the log.
+// isAfter reports whether the line may have been written after a time.
 func (r Report) isAfter(at time.Duration) bool { return !r.isTimed || r.at >= at }
 
 func reportsOf(node string, all []Report) []Report {
@@ -111,6 +111,7 @@ func Reports(rec *record.Record) (all []Report) {
 
 func quoted(line string) string { return line[:min(len(line), fault.QuotedMax)] }
 
+// reportsIn returns the reports of one log, with their times and the disk errors and exits that they belong to.
 func reportsIn(rec *record.Record, log record.NodeLog) (reports []Report) {
 	found := panics.Find(log.Text)
 	if len(found) == 0 {
@@ -223,6 +224,7 @@ var stopsFor = map[fault.DiskHarm]*regexp.Regexp{
 // stopForOneCall has both errors that the action fail can return.
 var stopForOneCall = panicWith("(?:" + exits.OfDisk.String() + ")")
 
+// stopFor returns the pattern of a panic that a disk fault explains, or nil.
 func stopFor(f fault.Record) *regexp.Regexp {
 	if f.Place.Word == chain.Fail {
 		return stopForOneCall

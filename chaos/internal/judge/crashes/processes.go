@@ -77,7 +77,8 @@ func ServiceExits(rec *record.Record) check.Report {
 	return c.Inconclusive(missing.Why + check.ToAccept("this is intended", missing.Line()))
 }
 
-// undeclaredExits leaves out a service whose exits have failed its own check, because a known finding must be able to accept them.
+// undeclaredExits returns the exits of services that need a declaration. It leaves out those that have failed the check of their
+// service, because a known finding must be able to accept them.
 func undeclaredExits(rec *record.Record) []exits.OfService {
 	var troubles []application.Trouble
 	end := intervals.Always.To
@@ -113,7 +114,7 @@ func LeftBehind(rec *record.Record) check.Report {
 	if e.Error != "" {
 		c = c.Inconclusive(e.Error)
 	} else if len(e.Left) > 0 {
-		c = c.Fails("left behind: " + strings.Join(e.Left, ", "))
+		return c.Fails("left behind: " + strings.Join(e.Left, ", "))
 	}
 	return c
 }

@@ -47,11 +47,11 @@ func StatesIn(p Phase, lines []fault.Record) []record.State {
 	return record.States(effects)
 }
 
-// The coverage check expects successful operations only if a majority was available for serviceMin without interruption. On a
+// The coverage check expects successful operations only if a majority was available for ServiceMin without interruption. On a
 // busy machine, an election takes 1.5 s, and clients need some time to find the new leader.
 const ServiceMin = 3 * time.Second
 
-// CouldServe reports whether the cluster had a majority for at least serviceMin without interruption while fault f was in force. The
+// CouldServe reports whether the cluster had a majority for at least ServiceMin without interruption while fault f was in force. The
 // states are those of the phase UntilHeal.
 func CouldServe(f fault.Record, states []record.State) bool {
 	return lasted(f, states, ServiceMin, record.State.Quorum)

@@ -112,7 +112,7 @@ func Unready(rec *record.Record) (times UnreadyTimes) {
 		for _, s := range samples {
 			isUnready := s.Status != nil && s.Status.Unready
 			if isUnready && !wasUnready {
-				times = append(times, unreadyTime{Interval: control.Interval{From: s.At}, node: node})
+				times = append(times, unreadyTime{From: s.At, node: node})
 			}
 			if isUnready {
 				times[len(times)-1].To = s.At

@@ -4,11 +4,15 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/judge/check"
+	"raftlab/chaos/internal/judge/duty"
 	"raftlab/chaos/internal/judge/progress"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/intervals"
 	"raftlab/internal/harness/control"
 )
+
+// This file applies the table in two steps. Rules that take time out of a wait shorten it first. Then the first rule that explains
+// all that is left decides.
 
 // clock says what the times of a cause do to a wait.
 type clock int
@@ -24,6 +28,7 @@ const (
 func (t Table) Apply(v check.Violation, ledger *Ledger) (rulings []check.Ruling) {
 	if v.OwnFault != 0 {
 		t.model = t.model.Without(v.OwnFault)
+		t.times = map[duty.Cause][]control.Interval{}
 	}
 
 	parts, shortenings := t.shorten(v)
@@ -122,6 +127,16 @@ func (t Table) isTooMuch(v check.Violation) bool {
 	return !isWait || t.waits.IsOverdue(w)
 }
 
+// timesOf asks the model once for each cause, because a long run has thousands of waits.
+func (t Table) timesOf(cause duty.Cause) []control.Interval {
+	times, isKnown := t.times[cause]
+	if !isKnown {
+		times = t.model.Times(cause)
+		t.times[cause] = times
+	}
+	return times
+}
+
 // without returns what a rule leaves of a violation.
 func (t Table) without(r Rule, v check.Violation) (rest []check.Violation, isChanged bool) {
 	unchanged := []check.Violation{v}
@@ -136,7 +151,7 @@ func (t Table) without(r Rule, v check.Violation) (rest []check.Violation, isCha
 	case r.meets != nil:
 		times = r.meets(v)
 	default:
-		times = t.model.Times(r.during)
+		times = t.timesOf(r.during)
 	}
 
 	switch {

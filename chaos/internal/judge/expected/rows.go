@@ -74,6 +74,7 @@ func mayFollowFromEnd(rec *record.Record, c check.Report) bool {
 	return rec.BrokeOff() || rec.Failed.Blocked && c.IsPlainExit
 }
 
+// sayBroken rewords a failure in a run that broke off.
 func sayBroken(_ check.Violation, c check.Report) check.Report {
 	c.Excused = true
 	c.Reason = fmt.Sprintf("the check %q had already failed: %s", c.Name, humanize.Printable(c.Reason))
@@ -91,6 +92,7 @@ func isOnlyLate(rec *record.Record, c check.Report) bool {
 	return !rec.Overload.IsZero() && (waited || c.IsOnlyLate)
 }
 
+// sayOverloaded rewords a failure on an overloaded machine, and keeps its reason for a hunt.
 func sayOverloaded(sign overload.Sign) func(check.Violation, check.Report) check.Report {
 	return func(_ check.Violation, c check.Report) check.Report {
 		c.Late = c.Reason

@@ -34,6 +34,7 @@ type Table struct {
 
 	model *duty.Model
 	waits *progress.Waits
+	times map[duty.Cause][]control.Interval // see timesOf
 }
 
 // Rule is a row of the table.
@@ -63,14 +64,13 @@ func For(rec *record.Record, model *duty.Model, waits *progress.Waits) Table {
 		converges, finals    = checklist.Converges, checklist.Finals
 		logged, rule, failed = checklist.Logged, checklist.BrokenRule, checklist.Failed
 	)
-	const environment = verdict.Environment
 	var (
 		unserved = []liveness.Symptom{liveness.UnservedClient}
 		refused  = []liveness.Symptom{liveness.RefusedCommand}
 	)
 	isUnproven := on(func(w progress.Wait) bool { return !waits.IsProven(w) })
 
-	return Table{model: model, waits: waits, Rules: []Rule{
+	return Table{model: model, waits: waits, times: map[duty.Cause][]control.Interval{}, Rules: []Rule{
 		// Reports in logs.
 		{Cause: "the project declares this line harmless", verdicts: pass(logged), fits: in(rec, crashes.IsHarmless)},
 		{Cause: "it mentions a disk error that the lab injected", verdicts: pass(logged), fits: in(rec, crashes.NamesDiskError)},
@@ -96,7 +96,7 @@ func For(rec *record.Record, model *duty.Model, waits *progress.Waits) Table {
 		{Cause: "the lab was already stopping the run", verdicts: pass(wait, lag), during: duty.Stopping},
 		{Cause: "no leader could be elected", verdicts: pass(wait), during: duty.Leaderless},
 		{Cause: "the lab did not forward client connections", during: duty.NotForwarded,
-			verdicts: columns{wait: verdict.Pass, converges: environment, finals: environment}},
+			verdicts: columns{wait: verdict.Pass, converges: verdict.Environment, finals: verdict.Environment}},
 		{Cause: "the lab controlled clients and messages", verdicts: unknown(converges, finals).pass(wait), during: duty.Staged},
 		{Cause: "random faults were injected back to back", verdicts: unknown(converges, finals).pass(wait), during: duty.Stormy,
 			warn: on(waits.WarnOfStorm)},
@@ -150,7 +150,7 @@ func For(rec *record.Record, model *duty.Model, waits *progress.Waits) Table {
 			fits: waits.IsBacklogged, says: waits.SayBacklogged},
 
 		// The whole run.
-		{Cause: "the lab could not finish the run", verdicts: columns{failed: environment}, fits: in(rec, mayFollowFromEnd), says: sayBroken},
+		{Cause: "the lab could not finish the run", verdicts: columns{failed: verdict.Environment}, fits: in(rec, mayFollowFromEnd), says: sayBroken},
 		{Cause: "the lab killed the nodes to stop the run", verdicts: columns{failed: verdict.Nothing}, fits: in(rec, crashes.LacksNodes)},
 		{Cause: "an undeclared reply may have been a success", verdicts: unknown(failed), fits: in(rec, mayLackSuccesses),
 			says: adding("; however, an undeclared reply may have been a success")},

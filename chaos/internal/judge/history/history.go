@@ -125,6 +125,7 @@ func weakerModel(ctx context.Context, rec *record.Record) string {
 	return ""
 }
 
+// weakerAdvice ends the reason of a failure with the model that would accept it, if any.
 func weakerAdvice(model string) string {
 	if model == "" {
 		return ""

@@ -28,7 +28,8 @@ import (
 // The check counts in favor of the store. A node holds an index unless its statuses show that it does not, and the number of voters is
 // the lowest that the record allows.
 
-// Majority is absent unless the nodes report the ends of their logs. It needs the exits too, because a restart may shorten a log.
+// Majority fails if a leader has committed an index that too few voters had. It is absent unless the nodes report the ends of their
+// logs, and the record has their exits, because a restart may shorten a log.
 func Majority(rec *record.Record) check.Report {
 	if rec.Observed.LogsCompared == 0 || rec.Ends == nil || len(rec.Faults) == 0 {
 		return check.Absent

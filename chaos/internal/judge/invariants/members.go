@@ -19,6 +19,8 @@ import (
 	"raftlab/internal/sets"
 )
 
+// This file checks the answers to the command `member`. A view is what one node, its witness, said for some time about the vote of another.
+
 // Members compares each node's view of the voters with that of its leader, and with the command that decides it.
 func Members(rec *record.Record, writes duty.Load) check.Report {
 	views := rec.Commands.Views

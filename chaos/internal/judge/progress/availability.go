@@ -22,6 +22,8 @@ import (
 	"raftlab/linearizability"
 )
 
+// This file turns the rulings on the waits into the verdict of the check "availability", and into its stalls.
+
 // Availability is the check of the rule of progress. Its violations are all waits, and then the needless elections.
 func (ws *Waits) Availability() (c check.Report) {
 	for _, w := range ws.all {

@@ -23,6 +23,8 @@ import (
 	"raftlab/linearizability"
 )
 
+// This file checks that the commands of an operator, such as transfer or snapshot, keep working, and have their effect.
+
 // Commands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
 func Commands(rec *record.Record, model *duty.Model) check.Report {
 	sent := rec.Commands.Commands
@@ -145,7 +147,7 @@ func MayBePreferred(rec *record.Record, tries VainTries) bool {
 	return wasElectedAgain || !operator.Record{Commands: own}.WorkedBefore(last)
 }
 
-// lastElected is empty if the lab has seen no election until that time.
+// lastElected returns the last node that was elected until a time, or nothing.
 func lastElected(rec *record.Record, until time.Duration) (node string) {
 	for _, e := range rec.Observed.Elections {
 		if e.At <= until {

@@ -46,9 +46,9 @@ func slowElection(rec *record.Record, model *duty.Model, w Wait) time.Duration {
 	return 0
 }
 
-// SuspectedElection returns the length of an election that would explain a wait, if the store has declared none and no failover has
+// suspectedElection returns the length of an election that would explain a wait, if the store has declared none and no failover has
 // measured one. The first election does not prove that a failover is as slow, so it can only turn a FAIL into a question.
-func (ws *Waits) SuspectedElection(w Wait) time.Duration {
+func (ws *Waits) suspectedElection(w Wait) time.Duration {
 	if !ws.rec.Unmeasured {
 		return 0
 	}
@@ -91,11 +91,11 @@ func raisedBound(rec *record.Record) string {
 }
 
 // AwaitsSlowElection reports whether an election of unknown length explains a wait.
-func (ws *Waits) AwaitsSlowElection(w Wait) bool { return ws.SuspectedElection(w) > 0 }
+func (ws *Waits) AwaitsSlowElection(w Wait) bool { return ws.suspectedElection(w) > 0 }
 
 // SaySlowElection adds the line that declares such an election to the reason of a failure.
 func (ws *Waits) SaySlowElection(v check.Violation, c check.Report) check.Report {
-	missing := declare.Missing{Why: c.Reason, Field: "election", Value: ws.SuspectedElection(v.Evidence.(Wait)).Round(time.Second).String()}
+	missing := declare.Missing{Why: c.Reason, Field: "election", Value: ws.suspectedElection(v.Evidence.(Wait)).Round(time.Second).String()}
 	c.Lacks(missing)
 	c.Reason += check.ToAccept("its elections take this long", missing.Line())
 	return c

@@ -58,7 +58,8 @@ func (ws *Waits) Functions() (reports []check.Report) {
 	return reports
 }
 
-// isDeadEverywhere leaves plain reads and writes to the rule of progress, and so a cluster that serves nothing.
+// isDeadEverywhere reports whether a function has stopped working at all nodes that serve. It leaves plain reads and writes to the
+// rule of progress, and so a cluster that serves nothing.
 func isDeadEverywhere(rec *record.Record, model *duty.Model, tries duty.Load, calmTimes []control.Interval) bool {
 	during := tries.During()
 	if isService(tries[0]) || during.To-during.From <= rec.Bounds.Client || !isBeyondChance(model, tries, calmTimes) {
@@ -71,7 +72,8 @@ func isDeadEverywhere(rec *record.Record, model *duty.Model, tries duty.Load, ca
 	return len(served) > 0 && len(sets.Except(served.Nodes(), tries.Nodes())) == 0
 }
 
-// isDeadAtNode does not count the time in which the node is behind its leader, which the rule of progress judges.
+// isDeadAtNode reports whether a function has stopped working at one node. The time in which this node is behind its leader doesn't
+// count, because the rule of progress checks that.
 func (ws *Waits) isDeadAtNode(tries duty.Load, calmTimes []control.Interval) bool {
 	var lags []control.Interval
 	for _, w := range ws.all {
@@ -81,7 +83,8 @@ func (ws *Waits) isDeadAtNode(tries duty.Load, calmTimes []control.Interval) boo
 	}
 
 	succeeded := func(op *operation) bool { return op.Outcome == linearizability.OK }
-	return intervals.LongestOutside(tries.During(), intervals.Merged(lags)) > ws.rec.NodeBound() && isBeyondChance(ws.model, tries, calmTimes) && standOut(ws.rec, ws.model, tries, succeeded)
+	hasLasted := intervals.LongestOutside(tries.During(), intervals.Merged(lags)) > ws.rec.NodeBound()
+	return hasLasted && isBeyondChance(ws.model, tries, calmTimes) && standOut(ws.rec, ws.model, tries, succeeded)
 }
 
 // chanceMax is how likely a row of failures may be for a function that works.
@@ -117,6 +120,7 @@ func isUnlikely(row, failed, tried int) bool {
 	return row >= liveness.AbnormalTries && math.Pow(failureRate, float64(row)) < chanceMax
 }
 
+// usualError returns the most frequent error of some operations.
 func usualError(l duty.Load) string {
 	var errs frequent.Errors
 	for _, op := range l {

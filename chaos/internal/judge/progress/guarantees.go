@@ -25,7 +25,7 @@ import (
 // This file holds a store to the guarantees that it documents for each node; see control.Guarantees. In virtual time, a single failed
 // operation is a violation. In real time, a busy machine can fail any operation, so only a lasting failure is one.
 
-// Guarantees is absent unless the store has guarantees, and its clients have waited as long as these assume.
+// Guarantees fails if a node has not kept them. It is absent unless the store has some, and its clients waited as long as they assume.
 func Guarantees(rec *record.Record, model *duty.Model) check.Report {
 	isHasty := cmp.Or(rec.OperationTimeout, record.OperationMax) < record.OperationMax
 	if rec.Guarantees == nil || isHasty {
@@ -142,6 +142,7 @@ func (g *guarantees) failures(owed duty.Load) (breaches []breach) {
 	return breaches
 }
 
+// describeFailure says which operations have failed, and why they had to succeed.
 func (g *guarantees) describeFailure(tries duty.Load) string {
 	last := tries[len(tries)-1]
 	what := fmt.Sprintf("the %s of key %s (operation #%d)", last.Kind, last.Key, last.ID)
@@ -158,6 +159,7 @@ func (g *guarantees) describeFailure(tries duty.Load) string {
 	return fmt.Sprintf("%s failed %s at %v, although %s; error: %s", last.Node, what, humanize.Duration(last.Call), why, last.Error)
 }
 
+// handoverDuring returns the planned handover that overlaps a time.
 func (g *guarantees) handoverDuring(during control.Interval) (f fault.Record, found bool) {
 	during.To++
 	i := slices.IndexFunc(g.model.Handovers, func(f fault.Record) bool { return intervals.Overlap(record.EffectOf(f).Interval, during) })
@@ -259,7 +261,7 @@ func committing(model *duty.Model) (times []control.Interval) {
 	return intervals.Merged(times)
 }
 
-// electionsDuring counts terms, because the monitor can miss a short leadership.
+// electionsDuring returns the number of elections in a time. It counts terms, because the monitor can miss a short leadership.
 func electionsDuring(rec *record.Record, during control.Interval) int {
 	var before, after uint64
 	for _, t := range rec.Observed.Terms {

@@ -43,7 +43,8 @@ func healedTimes(model *duty.Model) []control.Interval {
 	return intervals.Outside(control.Interval{From: model.States[0].From, To: intervals.Whole(true)[0].To}, model.Times(duty.Healed))
 }
 
-// needlessElections counts leaders, because the rule of progress judges the campaigns that elect none.
+// needlessElections describes repeated elections after a heal. It counts leaders, because the rule of progress has the campaigns
+// that elect none.
 func needlessElections(rec *record.Record, healed control.Interval) string {
 	elections := sets.Filter(rec.Observed.Elections, func(e monitoring.Election) bool { return healed.From+settlesWithin < e.At && e.At < healed.To })
 	if len(elections) < liveness.NeedlessTerms {

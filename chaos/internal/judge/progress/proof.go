@@ -170,7 +170,8 @@ func reported(rec *record.Record, s liveness.Stall) (terms uint64, leaderless bo
 	return terms, 2*leading*len(s.Connected) < reports
 }
 
-// termsBegun counts the largest jump as one term, because a node may only have learnt of it.
+// termsBegun counts the new terms among those that a node has reported. The largest jump is one term, because the node may only have
+// learned of it.
 func termsBegun(seen []uint64) uint64 {
 	var rise, largest uint64
 	slices.Sort(seen)

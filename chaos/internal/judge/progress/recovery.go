@@ -32,7 +32,7 @@ func Converged(rec *record.Record) check.Report {
 	case c.Interrupted:
 		k = k.Inconclusive("interrupted")
 	case c.Error != "":
-		k = k.Fails(fmt.Sprintf("the nodes did not converge within %v of the last heal: %s", c.Bound, c.Error))
+		return k.Fails(fmt.Sprintf("the nodes did not converge within %v of the last heal: %s", c.Bound, c.Error))
 	}
 	return k
 }
@@ -71,7 +71,7 @@ func FinalReads(rec *record.Record) check.Report {
 	case f.Late:
 		c = c.Fails(fmt.Sprintf("a final operation did not succeed within %v of the last heal: %s", f.Bound, f.Error))
 	case f.Error != "":
-		c = c.Inconclusive(f.Error)
+		return c.Inconclusive(f.Error)
 	}
 	return c
 }

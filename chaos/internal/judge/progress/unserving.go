@@ -140,6 +140,7 @@ func triesInVain(rec *record.Record, model *duty.Model, calm control.Interval, p
 // isService reports whether the rule of progress demands such an operation of the cluster.
 func isService(op *operation) bool { return liveness.IsWrite(op) || liveness.IsRead(op) }
 
+// hangingAtOneNode describes tries that ended without an answer, if they stand out.
 func hangingAtOneNode(rec *record.Record, model *duty.Model, tries duty.Load) string {
 	first := len(tries)
 	for first > 0 && rec.Hangs(tries[first-1]) {
@@ -153,6 +154,7 @@ func hangingAtOneNode(rec *record.Record, model *duty.Model, tries duty.Load) st
 	return fmt.Sprintf("with no fault active, %s did not answer %s, although it did earlier", tries[0].Node, describeTries(tries))
 }
 
+// failingAtOneNode describes tries that failed, if they stand out.
 func failingAtOneNode(rec *record.Record, model *duty.Model, tries duty.Load) string {
 	if !standOut(rec, model, tries, func(op *operation) bool { return op.Outcome == linearizability.OK }) {
 		return ""

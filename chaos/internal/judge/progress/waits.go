@@ -142,8 +142,8 @@ func leaderWaits(rec *record.Record, model *duty.Model, untried []control.Interv
 			for _, gap := range rec.Gaps {
 				if intervals.Overlap(gap, w.Interval) {
 					waits = append(waits, Wait{
-						Interval: control.Interval{From: max(gap.From, w.From), To: min(gap.To, w.To)},
-						Lack:     liveness.NoLeader, Bound: rec.Bounds.Leader, Rests: untried,
+						From: max(gap.From, w.From), To: min(gap.To, w.To),
+						Lack: liveness.NoLeader, Bound: rec.Bounds.Leader, Rests: untried,
 					})
 				}
 			}
@@ -238,7 +238,7 @@ func unanswered(l duty.Load, end time.Duration) (waits []Wait) {
 	}
 
 	for _, w := range tracker.Pending(demand) {
-		waits = append(waits, Wait{Interval: control.Interval{From: w.From, To: end}, previous: w.Previous})
+		waits = append(waits, Wait{From: w.From, To: end, previous: w.Previous})
 	}
 	return waits
 }

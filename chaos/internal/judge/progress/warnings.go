@@ -22,6 +22,7 @@ import (
 
 // This file finds weaknesses that Raft does not forbid, such as an election storm or a leak. They change no verdict.
 
+// warnings returns all of them. An empty text is no warning.
 func warnings(rec *record.Record, model *duty.Model) (all []check.Warning) {
 	texts := []string{raisedBound(rec), slowStatus(rec), electionStorm(rec, model), slowWrites(rec, model)}
 	for _, text := range slices.Concat(texts, warningsOfMembers(rec), failingCommands(model), abnormalities(rec, model), leaks(rec)) {
@@ -101,7 +102,7 @@ func electionStorm(rec *record.Record, model *duty.Model) string {
 	return ""
 }
 
-// hadFastClock counts the whole time of a chain that has a fast clock in some span or storm.
+// hadFastClock reports whether a clock may have run fast at a time. All of a plan counts that has a fast clock in some span or storm.
 func hadFastClock(rec *record.Record, model *duty.Model, at time.Duration) bool {
 	return slices.ContainsFunc(rec.Faults, func(f fault.Record) bool {
 		own := sets.Filter(model.Timeline.Effects, func(e record.Effect) bool { return e.Number == f.Number })

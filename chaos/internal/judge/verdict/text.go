@@ -16,6 +16,8 @@ import (
 	"raftlab/internal/sets"
 )
 
+// This file words a result: its reason, its caveats, and its lines for a terminal and for summary.md.
+
 // Conclude sets the fields that follow from the verdict and the checks. `intact` says whether the run has shown that no data was lost.
 func (r *Result) Conclude(intact bool) {
 	r.Failure = failure(r.Checks)

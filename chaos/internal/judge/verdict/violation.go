@@ -46,7 +46,7 @@ type Moment struct {
 
 // LoggedBy returns the moment of a report in a log, without its time.
 func LoggedBy(node, line string) Moment {
-	return Moment{Check: PanicsCheck, Node: node, Line: line, Explanation: linearizability.Explanation{Sentence: node + ": " + line}}
+	return Moment{Check: PanicsCheck, Node: node, Line: line, Sentence: node + ": " + line}
 }
 
 // Bug is the first report of its kind in the logs, such as a panic or a data race.

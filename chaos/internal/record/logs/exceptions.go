@@ -13,6 +13,8 @@ import (
 	"raftlab/internal/text/mask"
 )
 
+// This file finds the exceptions and stack traces of common runtimes.
+
 const (
 	exceptionsMax = 3
 	endlessMin    = 100 // so many exceptions of one kind may explain a stall

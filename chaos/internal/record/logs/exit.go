@@ -46,7 +46,8 @@ type Exit struct {
 	At time.Duration `json:"at_ns,omitempty"`
 }
 
-// MayBeDeliberate is false for a panic of Go, and for a signal, whose number a shell adds to 128.
+// MayBeDeliberate reports whether the program may have chosen to exit. A panic of Go is no choice, nor is a signal, whose number a shell
+// adds to 128.
 func (e Exit) MayBeDeliberate() bool {
 	bySignal := 128 < e.Code && e.Code < 128+32
 	return !bySignal && !panics.OfGo.MatchString(e.Line)

@@ -10,6 +10,8 @@ import (
 	"raftlab/internal/text/mask"
 )
 
+// This file reduces a line to the words that identify its place in a program, or to a form that a report can quote.
+
 // A long message keeps both ends, because the reason of a wrapped error and the condition of an assertion come last.
 const (
 	gistHead = 40
