@@ -2,6 +2,7 @@ package final
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/run/clients"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
@@ -82,20 +84,67 @@ func TestAfterAShortWarmUpOnlyFollowersThatNeverServeNeedNoFinalReads(t *testing
 	}
 }
 
-func loadWithoutWarmUp(t *testing.T, r *Reader, lasts time.Duration) {
+func startLoad(t *testing.T, r *Reader, rate float64) {
 	t.Helper()
 	generator, err := workload.Registers.New(workload.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Clients.Prepared.Generator = generator
-	r.Clients.Load, err = loadgen.StartLoad(t.Context(), r.Observer.Cluster, r.Clients.Prepared.System, loadgen.LoadConfig{Generator: generator, Recorder: r.Observer.History, Rate: 100})
+	r.Clients.Load, err = loadgen.StartLoad(t.Context(), r.Observer.Cluster, r.Clients.Prepared.System, loadgen.LoadConfig{Generator: generator, Recorder: r.Observer.History, Rate: rate})
 	if err != nil {
 		t.Fatal(err)
 	}
+}
 
+func loadWithoutWarmUp(t *testing.T, r *Reader, lasts time.Duration) {
+	t.Helper()
+	startLoad(t, r, 100)
 	<-time.After(lasts + 20*time.Millisecond) // the final reads need a key that was used
 	if err := r.Clients.Load.Stop(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestTheFinalReadsEndSoonOnlyIfFollowersHaveNeverServed(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		loaded  string // the nodes that serve during the load
+		rate    float64
+		refusal string
+		lasts   time.Duration // until the followers serve the final reads
+		want    []string      // the nodes that answer them
+		most    time.Duration
+	}{
+		{"they refuse with a plain status", "n1", 100, "status 503", time.Hour, []string{"n1"}, time.Second},
+		{"they say why", "n1", 100, "read-only", time.Hour, []string{"n1"}, time.Second},
+		{"they have served, and do so again after a while", "n1 n2 n3", 100, "not the leader", 3 * time.Second, []string{"n1", "n2", "n3"}, 4 * time.Second},
+		{"they have served a load that was slow", "n1 n2 n3", 2, "not the leader", 3 * time.Second, []string{"n1", "n2", "n3"}, 4 * time.Second},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const loadLasts = 20 * time.Second
+				r := reading(t, "n1", "n2", "n3")
+				loadEnds := time.Now().Add(loadLasts)
+				r.Clients.Prepared.System = leaderOnly{why: func(node string) string {
+					since := time.Since(loadEnds)
+					if node == "n1" || since < 0 && strings.Contains(row.loaded, node) || since > row.lasts {
+						return ""
+					}
+					return row.refusal
+				}}
+
+				startLoad(t, r, row.rate)
+				r.Clients.Load.Phase(clients.WarmUp)
+				<-time.After(loadLasts)
+				r.Clients.Stop()
+
+				f, _ := r.ReadAll(t.Context())
+				slices.Sort(f.Complete)
+				if took := f.To - f.From; took > row.most || !slices.Equal(f.Complete, row.want) || finalReads(f, nil).Verdict != verdict.Pass {
+					t.Errorf("after %v, the final reads are %+v; want a PASS on %v within %v", took, f, row.want, row.most)
+				}
+			})
+		})
 	}
 }

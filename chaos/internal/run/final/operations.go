@@ -21,7 +21,7 @@ var errOneNodeSuffices = errors.New("another node has executed all final operati
 // The type operations is the generator of the final operations, such as reads. In some stores, only the primary executes them. If a node
 // refused such operations during the warm-up, the generator therefore does not wait for all nodes. It waits for as many nodes as
 // executed such operations during the warm-up, but for at least one. After the first node has executed all final operations, the other
-// nodes have firstSuccessMax for their first success.
+// nodes have firstSuccessMax for their first success. If only the leader has ever served, they have only refusalsSuffice.
 //
 // The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
 type operations struct {
@@ -39,12 +39,17 @@ type operations struct {
 	always   int                             // like `before`, but without the nodes that also refused several operations
 	refused  bool                            // a node refused such operations during the warm-up; set when the first node is complete
 	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
+	firstAt  time.Time                       // when the first node was complete
 	late     bool                            // firstSuccessMax has passed since the first node was complete
 
 	servedTogether, refusedInLoad bool // see loadgen.Load.Serving; set when the first node is complete
 }
 
-const firstSuccessMax = 5 * time.Second
+const (
+	firstSuccessMax = 5 * time.Second
+	// refusalsSuffice is the time for about five attempts at each follower.
+	refusalsSuffice = 250 * time.Millisecond
+)
 
 // newOperations returns the final operations for the nodes and the bound in f. They call `end` as soon as further nodes need not answer.
 func newOperations(driver *clients.Driver, f *record.FinalReads, end context.CancelCauseFunc) *operations {
@@ -82,6 +87,7 @@ func (f *operations) Final(node string) (linearizability.Operation, bool) {
 
 	f.complete = append(f.complete, node)
 	if len(f.complete) == 1 {
+		f.firstAt = time.Now()
 		before, refused, both := f.load.Answers(clients.WarmUp, kind)
 		f.before = before
 		f.always = before - both
@@ -157,9 +163,11 @@ func (f *operations) oneAtATime() bool {
 	return f.always <= 1 && len(f.complete) == 1
 }
 
-// endIfComplete ends the final operations if the complete nodes suffice. The caller holds f.mu.
+// endIfComplete ends the final operations if the complete nodes suffice. A follower that has served before may need a moment to do so
+// again, but one that has always refused need only confirm this. The caller holds f.mu.
 func (f *operations) endIfComplete() {
-	if f.late && f.suffices() {
+	isConfirmed := f.oneAtATime() && f.onlyLeaderServes() && time.Since(f.firstAt) >= refusalsSuffice
+	if isConfirmed || f.late && f.suffices() {
 		f.end(errOneNodeSuffices)
 	}
 }
