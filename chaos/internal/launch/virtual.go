@@ -176,7 +176,7 @@ func (b virtualBackend) fits(p *Plan, d *draft) error {
 	return d.fitNodes(p.NodeNames(), beside...)
 }
 
-func (v virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
+func (b virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	own := *p.virtual.lab // each run has its own trace
 	own.Machines = slices.Clone(own.Machines)
 	own.IgnoreFsync = p.IgnoreFsync
@@ -201,8 +201,8 @@ func (v virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 		s.tested["image_"+service] = image.ID
 	}
 
-	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: &own}
-	if err := v.buildPrograms(ctx, p, s, &b); err != nil {
+	backend := virtual.Programs{Seed: p.Schedule.Seed, Lab: &own}
+	if err := b.buildPrograms(ctx, p, s, &backend); err != nil {
 		return err
 	}
 
@@ -214,8 +214,8 @@ func (v virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 		s.build = fmt.Sprintf("%s, sha256 %.12s", what, s.tested["sha256"])
 	}
 
-	s.system = p.opener.open("", b.Binary)
-	s.backend = b
+	s.system = p.opener.open("", backend.Binary)
+	s.backend = backend
 	if p.adapter.folder != nil {
 		s.system = &services{System: s.system}
 		s.startTimeout = max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
