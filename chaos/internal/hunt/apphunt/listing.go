@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/sets"
 )
 
@@ -257,6 +258,8 @@ func (l *listing) countRun(try *ledger.Try, o *hunt.Outcome) {
 	counts := func(r ledger.Result) bool { return r.Outcome != ledger.Cut }
 	switch {
 	case o.Interrupted:
+	case o.Obstacle == record.WrongDescription: // only the user can settle it
+		l.End()
 	case try.Complete || len(try.Failures) > 0 || slices.ContainsFunc(try.Results, counts):
 		l.Broken = 0
 	default:

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
 )
 
@@ -51,5 +52,28 @@ func TestAnUndeclaredExitHidesNoFailureOfAnotherService(t *testing.T) {
 	s, _ := a.hunt(t, a.withExits)
 	if s.Verdict != verdict.Fail {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
+
+func TestABlockedAttemptEndsTheHuntAndIsShownBesideAFinding(t *testing.T) {
+	const attempt = "add this to x-raftlab: host-access: api"
+	for want, a := range map[verdict.Verdict]*app{verdict.Unknown: newApp(), verdict.Fail: newApp().failing(after(killOfDB), invariant)} {
+		s, _ := a.hunt(t, func(h *hunt.Hunt, _ *swarm.Subject) {
+			h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+				r, err := a.guided(ctx, file, out, guide)
+				if r.Verdict == verdict.Fail || want != verdict.Fail && len(r.Faults) > 0 {
+					r.Obstacle = record.WrongDescription
+					r.Checks = append(r.Checks, verdict.Check{Name: checklist.Run, Verdict: verdict.Environment, Reason: attempt})
+				}
+				if r.Obstacle != "" && r.Verdict != verdict.Fail {
+					r.Verdict = verdict.Environment
+				}
+				return r, err
+			}
+		})
+
+		if s.Verdict != want || s.GaveUp || !strings.Contains(s.Page(), "host-access: api") {
+			t.Errorf("want %s, got %s after %v: %s\n%s", want, s.Verdict, s.Runs, s.Reason, s.Page())
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )
@@ -84,8 +85,10 @@ func (l *listing) tryOf(c *copyRun, whole *hunt.Outcome) *ledger.Try {
 	return try
 }
 
-// wasCutShort reports whether the hunt or the machine has ended a copy.
-func wasCutShort(o *hunt.Outcome) bool { return o.Interrupted || o.Verdict == verdict.Environment }
+// wasCutShort reports whether the hunt, the machine or a blocked connection has ended a copy.
+func wasCutShort(o *hunt.Outcome) bool {
+	return o.Interrupted || o.Verdict == verdict.Environment || o.Obstacle == record.WrongDescription
+}
 
 // withoutDamage returns an outcome whose record has only the failures at which the copy has ended.
 func withoutDamage(o *hunt.Outcome) *hunt.Outcome {
