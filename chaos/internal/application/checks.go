@@ -9,7 +9,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file names the checks of the load, and says which checks a run has judged.
+// This file names the checks of the load and of crashes, and says which checks a run has judged.
 
 // LoadCheck returns the check of a command, as a trouble without details. Each named request has its own.
 func LoadCheck(c Command, load []Command) Trouble {
@@ -33,6 +33,26 @@ func (r *Record) LoadChecks(service string) (names []string) {
 		if c.Service == service {
 			names = append(names, LoadCheck(c, r.Load).Check())
 		}
+	}
+	return names
+}
+
+// withoutCrash stands between the service and the crash in the name of a check. Files of known findings have these names.
+const withoutCrash = " does not crash with "
+
+// CrashChecks returns the name of a check for each distinct crash, and for the one that a saved schedule asks about, because a fix must
+// be able to pass it.
+func (r *Record) CrashChecks() (names []string) {
+	for _, t := range r.Troubles() {
+		if t.Crash != "" {
+			names = sets.Union(names, []string{t.Check()})
+		}
+	}
+
+	service, _, isCrash := strings.Cut(r.Regression.Check, withoutCrash)
+	isJob := func(name string) bool { return name == service || strings.HasPrefix(name, service+"-") }
+	if isCrash && (slices.Contains(r.Services(), service) || slices.ContainsFunc(r.Jobs, isJob)) {
+		names = sets.Union(names, []string{r.Regression.Check})
 	}
 	return names
 }

@@ -156,6 +156,9 @@ type Trouble struct {
 	Sign      *Sign         `json:"weak_sign,omitempty"` // nil for a strong sign
 	Scope     Scope         `json:"scope,omitempty"`     // of lost or doubled work
 
+	// Crash tells a crash from the others of its service, by the kind of its message and its function. The runs of 0.3.0 have none, so there a
+	// crash fails the check that its service works again.
+	Crash string `json:"crash,omitempty"`
 	// LostClients are the services that call it again and again without faults, and have stopped. Its own traffic may only be their echo.
 	LostClients []string `json:"lost_clients,omitempty"`
 
@@ -182,6 +185,10 @@ func (t Trouble) HasExited() bool {
 
 // Check returns the name of the check that the trouble fails.
 func (t Trouble) Check() string {
+	if t.Crash != "" {
+		return t.Service + withoutCrash + t.Crash
+	}
+
 	switch t.Symptom {
 	case Behind:
 		return "the application catches up"
@@ -268,6 +275,8 @@ func (r *Record) Title(check string) string {
 	for _, trouble := range r.Troubles() {
 		switch {
 		case trouble.Check() != check:
+		case trouble.Crash != "":
+			return trouble.Service + " crashes with " + humanize.Printable(trouble.Crash)
 		case trouble.Symptom == Crashes:
 			return trouble.Service + " crashes"
 		case trouble.Symptom == Behind:

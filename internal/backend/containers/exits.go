@@ -21,6 +21,8 @@ type Exit struct {
 	Own bool
 	// Stack is that of the goroutine that has called os.Exit. Only virtual time has it.
 	Stack string
+	// Crash names the proven bug of which a service of an application has died. The lab sets it, and no backend.
+	Crash string
 }
 
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.

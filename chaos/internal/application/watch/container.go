@@ -26,7 +26,6 @@ type container struct {
 	restarts         []restart     // by its restart policy, without those that are usual
 	recycled         time.Time     // the latest usual restart
 	start            time.Duration // the age of its process when it last showed a new sign of work
-	crash            trouble       // its first proven bug, such as SIGSEGV or a runtime error; zero if there was none
 	awaitedByCompose time.Duration // its age at the first poll, if it was healthy then
 
 	// What the lab has done to it, set by the fleet and the Watch.
@@ -41,7 +40,8 @@ type container struct {
 	troubleSince time.Time // of the first symptom in an unbroken series
 	outages      []outage
 
-	health health
+	crashes crashBook
+	health  health
 	portBook
 	traffic
 	messages map[exchange]*exchanged // on the connections that it opens
@@ -123,6 +123,18 @@ var jobName = regexp.MustCompile(`(?i)migrat|(^|[-_.])(init|setup|seed(er)?|boot
 var toolName = regexp.MustCompile(`(?i)(^|[-_.])(\w*tests?|tester|specs?|e2e|load\w*|bench\w*|k6|locust|curl|client|cli|tools?)($|[-_.\d])`)
 
 func (c *container) looksLikeJob() bool { return c.state.Once || jobName.MatchString(c.name) }
+
+// crashTroubles returns a trouble for each distinct crash.
+func (c *container) crashTroubles() (all []trouble) {
+	for _, crash := range c.crashes.all() {
+		t := c.trouble(application.Crashes, crash.detail, crash.at)
+		t.Crash = crash.name
+		all = append(all, t)
+	}
+	return all
+}
+
+func (c *container) hasCrashed() bool { return len(c.crashes.all()) > 0 }
 
 // trouble returns a trouble of this container.
 func (c *container) trouble(symptom application.Symptom, detail string, since time.Time) trouble {

@@ -24,7 +24,7 @@ func (w *Watch) Age() application.Age {
 func (w *Watch) Reach(ctx context.Context, age application.Age) (*application.Baseline, application.Age) {
 	hasFailed := func(c *container) bool {
 		isOverdue := c.symptom != "" && time.Since(c.troubleSince) > w.timeline.timeLimit && !w.fleet.isOutside(c)
-		return c.isDown() || c.crash.Symptom != "" || isOverdue
+		return c.isDown() || c.hasCrashed() || isOverdue
 	}
 	progress := w.Age()
 	w.until(ctx, func() bool {

@@ -54,6 +54,8 @@ type project struct {
 
 	exit containers.Exit // of a process, which the lab learns at the heal
 
+	interrupted bool // the run ends without its final checks
+
 	clients int           // instead of four
 	calm    float64       // see schedule.Load
 	second  time.Duration // if not zero, a second fault begins so long after the first recovery
@@ -262,7 +264,9 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 		}
 
 		faults(ctx, w)
-		w.Settle(ctx, stop, p.start)
+		if !p.interrupted {
+			w.Settle(ctx, stop, p.start)
+		}
 	})
 	return r, err
 }

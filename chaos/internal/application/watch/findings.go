@@ -32,6 +32,21 @@ func (fs *findings) conclude(r recovery) {
 	}
 }
 
+// setCrashes gives the last recovery all crashes of the run, in place of those that it has seen itself: some come later, and the name of one
+// may have lacked its function. If the run has ended without a final or a failed recovery, they get one of their own.
+func (fs *findings) setCrashes(crashes []trouble, healed time.Time) {
+	if len(crashes) == 0 {
+		return
+	}
+
+	n := len(fs.recoveries)
+	if n == 0 || fs.recoveries[n-1].fault != 0 && !fs.recoveries[n-1].failed() {
+		fs.recoveries = append(fs.recoveries, recovery{since: later(healed, crashes[0].since)})
+	}
+	last := &fs.recoveries[len(fs.recoveries)-1]
+	last.troubles = append(slices.DeleteFunc(last.troubles, trouble.isCrash), crashes...)
+}
+
 // failure returns the latest recovery that has failed, or the zero value.
 func (fs *findings) failure() recovery {
 	for _, r := range slices.Backward(fs.recoveries) {
@@ -57,6 +72,8 @@ type trouble struct {
 	application.Trouble
 	since time.Time
 }
+
+func (t trouble) isCrash() bool { return t.Symptom == application.Crashes }
 
 // suspicion is an application.Suspicion that may still be withdrawn. Most are about an idle connection that a fault has closed, and that
 // hasn't been reopened. A pool reopens it for the next request, which is correct, but a consumer that waited on it for work is dead.

@@ -44,7 +44,7 @@ func (f fleet) names(meets func(*container) bool) (names []string) {
 // checked returns the containers that get a verdict: the running ones, and each job that has crashed before a restart let it finish.
 func (f fleet) checked() []*container {
 	return sets.Filter(f.containers, func(c *container) bool {
-		hasHiddenCrash := c.crash.Symptom != "" && c.state.Exit == 0
+		hasHiddenCrash := c.hasCrashed() && c.state.Exit == 0
 		return !c.job || hasHiddenCrash
 	})
 }

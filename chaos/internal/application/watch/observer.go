@@ -113,7 +113,7 @@ func (o *observer) readsLogs() bool {
 	return o.system != nil && (o.timeline.frozen.IsZero() || (o.timeline.waiting != nil && o.timeline.waiting.isQuiet()))
 }
 
-// readLog gives the new lines of a container to its logBook, and to the search for crashes.
+// readLog gives the new lines of a container to its logBook, and to its crashBook.
 func (o *observer) readLog(ctx context.Context, c *container) error {
 	return o.inside.Lines(ctx, c.name, c.log.read, func(line containers.Line) {
 		o.lock()
@@ -121,7 +121,7 @@ func (o *observer) readLog(ctx context.Context, c *container) error {
 
 		c.log.read = later(c.log.read, line.At)
 		if !o.fleet.isOutside(c) {
-			c.noteRuntimeError(line, o.system)
+			c.crashes.noteLine(line, o.system.Harmless)
 		}
 		if !c.log.frozen.IsZero() {
 			c.log.compare(line)

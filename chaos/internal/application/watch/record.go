@@ -11,7 +11,7 @@ import (
 )
 
 // This file ends the watch, and writes the state of all parts into a record. By then no other goroutine is left, so it needs no lock. It
-// reads the rest of each log, closes each container's last outage, and adds late crashes and quoted lines to the recoveries.
+// reads the rest of each log, closes each container's last outage, and adds all crashes and quoted lines to the recoveries.
 
 // Stop ends all polls, and returns what the Watch has seen. The clock of the run began at `zero`.
 func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
@@ -33,21 +33,23 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		r.Blind = w.listener.Blind()
 	}
 
-	recoveries := w.findings.recoveries
+	var crashes []trouble
 	for _, c := range w.fleet.checked() {
 		if w.system != nil {
 			_ = w.observer.readLog(ctx, c) // the run reports a log that cannot be read
 		}
-		if len(recoveries) > 0 {
-			recoveries[len(recoveries)-1].addLateCrash(c)
-		}
+		crashes = append(crashes, c.crashTroubles()...)
 		r.Containers = append(r.Containers, w.fleet.recordOf(c, zero))
 		if c.socketsRead.IsZero() {
 			r.Unlinked = cmp.Or(r.Unlinked, humanize.Error(c.socketsErr))
 		}
 	}
 
-	for _, done := range recoveries {
+	if w.timeline.warm { // an earlier crash has failed the start
+		w.findings.setCrashes(crashes, w.timeline.healed)
+	}
+
+	for _, done := range w.findings.recoveries {
 		for i, t := range done.troubles {
 			done.troubles[i].Logged = w.fleet.errorBehind(t, done, zero)
 		}

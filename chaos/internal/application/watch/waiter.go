@@ -89,8 +89,9 @@ func (wt *waiter) decide(a wait, asked time.Time) (r recovery, decided bool) {
 		switch {
 		case c.isDown() && c.polled.Sub(later(c.since, asked)) > steady: // nothing will start it
 			found.trouble = c.troubleNow(m)
-		case c.crash.Symptom != "" && !c.isDown():
-			found = condition{missing: c.crash.Detail, trouble: c.crash}
+		case c.hasCrashed() && !c.isDown():
+			crash := c.crashTroubles()[0] // Stop adds the others
+			found = condition{missing: crash.Detail, trouble: crash}
 		}
 
 		isBack := found.missing == "" && c.polled.After(asked) // in virtual time, a poll of the same instant may have come first

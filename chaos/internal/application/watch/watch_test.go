@@ -119,7 +119,7 @@ func TestOnlyABugThatTheRuntimeReportsFailsAServiceThatRunsAgain(t *testing.T) {
 		"a kill":                  {137, index + assertion, false},
 	} {
 		r, err := (&project{exit: containers.Exit{Node: "worker", Code: c.code, Log: c.log}}).run(t, application.System{})
-		if got := symptoms(r); err != nil || slices.Contains(got, "worker: crashes") != c.crashes || len(got) > 1 {
+		if got := slices.Compact(symptoms(r)); err != nil || slices.Contains(got, "worker: crashes") != c.crashes || len(got) > 1 {
 			t.Errorf("%s: the troubles are %q, with the error %v", name, got, err)
 		}
 	}

@@ -6,7 +6,7 @@
 // trouble in an application.Record. This package gives each invariant, service and load a check of its own, and words its troubles. The
 // run ends with its first trouble, so a check that the run did not finish is not covered, and never passes.
 //
-// Start with [Checks]. An application has no check for panics: a runtime error fails the check of its service.
+// Start with [Checks]. Each distinct crash of a service, such as a Go runtime error in its log, fails a check of its own.
 package applications
 
 import (
@@ -27,7 +27,7 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// Checks returns the reports on the invariants, the work, the services and the loads of an application.
+// Checks returns the reports on the invariants, the work, the services, their crashes and the loads of an application.
 func Checks(rec *record.Record) (reports []check.Report) {
 	a := rec.Application
 	for _, i := range a.Invariants {
@@ -43,6 +43,9 @@ func Checks(rec *record.Record) (reports []check.Report) {
 	}
 
 	reports = append(reports, Services(rec, a)...)
+	for _, name := range a.CrashChecks() {
+		reports = append(reports, named(name, checkRecovery(rec, a, name, "the exits and the logs of the service")))
+	}
 	for _, service := range application.LoadServices(a.Load) {
 		reports = append(reports, checkLoad(rec, a, service)...)
 	}

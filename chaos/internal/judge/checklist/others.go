@@ -41,6 +41,9 @@ var Others = []Other{
 	{Names: []string{"data"},
 		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not covered. Each invariant, service and " +
 			"load is a check of its own"},
+	{Names: []string{"SERVICE does not crash with CRASH"},
+		FailsIf: "a service [crashes](../guides/applications.md), or logs a Go runtime error. Each distinct crash is a check of its own, named " +
+			"by its signal, or by the first words of its message and its function"},
 	{Names: []string{"accepted work is done"},
 		FailsIf: "a request to an application succeeded, but [its usual writes](../guides/applications.md#lost-and-doubled-work) never follow"},
 	{Names: []string{"work is done once"},

@@ -93,7 +93,9 @@ func undeclaredExits(rec *record.Record) []exits.OfService {
 	}
 
 	return sets.Filter(rec.Ends.Undeclared(), func(e exits.OfService) bool {
-		hasFailed := func(t application.Trouble) bool { return t.Container == e.Node && t.HasExited() }
+		hasFailed := func(t application.Trouble) bool {
+			return t.Container == e.Node && t.HasExited() && (t.Symptom != application.Crashes || t.Crash == e.Crash)
+		}
 		return e.At < end && !slices.ContainsFunc(troubles, hasFailed)
 	})
 }

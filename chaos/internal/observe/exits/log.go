@@ -281,6 +281,7 @@ func (l *Log) addExit(seen containers.Exit) {
 	e.Calls = stacks.Go(seen.Stack)
 	if isOfService {
 		e.Tail = tailOf(e, seen.Log)
+		e.Crash = seen.Crash
 		l.services = append(l.services, e)
 	} else {
 		l.exits = append(l.exits, e)

@@ -35,6 +35,8 @@ type Exit struct {
 	Calls []stacks.Frame `json:"calls,omitempty"`
 	// Tail has the last lines of a service.
 	Tail []string `json:"tail,omitempty"`
+	// Crash names the proven bug of which a service of an application has died.
+	Crash string `json:"crash,omitempty"`
 }
 
 // Cause is something that the lab has done, and at which a correct node may end.

@@ -26,6 +26,15 @@ func RuntimeError(line string) string {
 	return runtimeError.FindString(line)
 }
 
+// RuntimeKind returns the words that tell the Go runtime error in a line from others, whoever has logged it, or an empty string.
+func RuntimeKind(line string) string {
+	kind := strings.TrimPrefix(RuntimeError(line), "panic: ")
+	if match := runtimeError.FindStringSubmatch(kind); match != nil {
+		kind = match[1]
+	}
+	return strings.TrimPrefix(kind, "runtime error: ")
+}
+
 // recoveredErrors returns a report for each runtime error, for a framework that prints neither "panic: " nor Go's own stack. It leaves out the
 // kinds that a listed report names, because a logger may print one error in several lines.
 func recoveredErrors(log string, listed []Report) (reports []Report) {

@@ -119,7 +119,7 @@ func (r Run) applicationStory(c verdict.Check) (Story, bool) {
 		} else if t.Symptom == application.Behind {
 			headline = "The application" + verb + "catch up after a burst"
 		}
-		if t.OfWork() {
+		if t.OfWork() || t.Crash != "" {
 			headline = r.Application.Title(c.Name)
 		}
 		return Story{Headline: sentenced(headline + condition), Lead: sentenced(reason)}, true

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/text/mask"
@@ -53,14 +51,8 @@ func lastLines(before, message, after string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^` + before + `((?:` + message + `).*)\n` + after + `\s*\z`)
 }
 
-// fatalBug quotes the bug for which a runtime has ended a process. It is empty if the program may have chosen to exit.
-func fatalBug(exit containers.Exit) string {
-	bug := cmp.Or(uncaughtBug(exit), reportedBug(exit))
-	if bug == "" {
-		return ""
-	}
-	return strconv.Quote(application.Shorten(bug))
-}
+// fatalBug returns the message of the bug for which a runtime has ended a process. It is empty if the program may have chosen to exit.
+func fatalBug(exit containers.Exit) string { return cmp.Or(uncaughtBug(exit), reportedBug(exit)) }
 
 // uncaughtBug returns the message of the uncaught programming error with which the log of a process ends, or an empty string.
 func uncaughtBug(exit containers.Exit) string {
