@@ -36,9 +36,9 @@ func Dependants(links []Link, service string) []string {
 }
 
 // Explains reports whether a service cannot be expected to work during the trouble. A server that logs errors or has a dead consumer may
-// still serve. Of two services that need each other, neither explains the other.
+// still serve, and so may one that has crashed. Of two services that need each other, neither explains the other.
 func (t Trouble) Explains(service string, links []Link) bool {
-	if t.OfWork() || slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
+	if t.OfWork() || t.Crash != "" || slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
 		return false
 	}
 	return Needs(links, service, t.Service)
@@ -64,6 +64,9 @@ func (r *Record) allLinks() []Link { return slices.Concat(r.Links, r.Baseline.Lo
 // calling it.
 func (r *Record) Origin(t Trouble) (Trouble, bool) {
 	if t.Scope == HitRequests { // all services have worked again after it
+		return Trouble{}, false
+	}
+	if t.Crash != "" { // no failure of another service makes a crash unavoidable
 		return Trouble{}, false
 	}
 
@@ -130,24 +133,29 @@ func (r *Record) IsShadowed(check string) bool {
 	})
 }
 
-// Follows returns the failed check that probably has the same cause as this one: that of the last service behind it that has failed too.
-// That service only logs errors or has lost a connection, and might still serve. So each of the two checks needs a known finding of its own.
+// Follows returns the failed check that probably has the same cause as this one: that of the last service behind it that has failed too, or
+// else a crash of its own service. Such a service might still serve, so each of the two checks needs a known finding of its own.
 func (r *Record) Follows(check string) (origin string) {
 	links := r.allLinks()
 	failed := r.FailedChecks()
 	troubles := sets.Filter(r.Troubles(), func(t Trouble) bool { return slices.Contains(failed, t.Check()) })
 
 	i := slices.IndexFunc(troubles, func(t Trouble) bool { return t.Check() == check })
-	if i < 0 || !slices.Contains([]Symptom{LoadFails, Refuses, Unhealthy, Complains}, troubles[i].Symptom) {
+	if i < 0 || !troubles[i].ofService() && troubles[i].Symptom != LoadFails {
 		return ""
 	}
 
 	client := troubles[i].Sufferer()
+	mayEchoServer := slices.Contains([]Symptom{LoadFails, Refuses, Unhealthy, Complains}, troubles[i].Symptom)
 	for _, t := range troubles {
-		if t.ofService() && Needs(links, client, t.Service) {
+		if mayEchoServer && (t.ofService() || t.Crash != "") && Needs(links, client, t.Service) {
 			client = t.Service
 			origin = t.Check()
 		}
+	}
+
+	if crash := slices.IndexFunc(troubles, func(t Trouble) bool { return t.Service == client && t.Crash != "" }); crash >= 0 {
+		return troubles[crash].Check()
 	}
 	return origin
 }

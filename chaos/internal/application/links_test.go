@@ -51,3 +51,26 @@ func TestDamageDoesNotFollowFromTheFailureOfAServerAfterALaterFault(t *testing.T
 		t.Errorf("only %q have failed", r.FailedChecks())
 	}
 }
+
+func TestTheFailureOfAServerHidesNoCrashOfItsClient(t *testing.T) {
+	crash := Trouble{Service: "api", Symptom: Crashes, Crash: "SIGSEGV"}
+	r := chain(Trouble{Service: "db", Symptom: Down}, crash)
+	if got := r.FailedChecks(); !slices.Contains(got, crash.Check()) {
+		t.Errorf("only %q have failed", got)
+	}
+}
+
+func TestACrashHidesNoFailureOfAClient(t *testing.T) {
+	r := chain(Trouble{Service: "api", Symptom: Crashes, Crash: "SIGSEGV"}, Trouble{Service: "proxy", Symptom: Refuses})
+	if got := r.FailedChecks(); !slices.Contains(got, proxyWorks) {
+		t.Errorf("only %q have failed", got)
+	}
+}
+
+func TestAServiceThatStaysDownAfterACrashFollowsFromIt(t *testing.T) {
+	crash := Trouble{Service: "api", Symptom: Crashes, Crash: "SIGSEGV"}
+	r := chain(Trouble{Service: "api", Symptom: Down}, crash)
+	if r.Follows(apiWorks) != crash.Check() || r.Follows(crash.Check()) != "" {
+		t.Errorf("the failure follows from %q, and the crash from %q", r.Follows(apiWorks), r.Follows(crash.Check()))
+	}
+}

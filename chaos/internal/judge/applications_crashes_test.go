@@ -65,3 +65,13 @@ func TestTheSavedScheduleOfACrashPassesAfterItsFix(t *testing.T) {
 		}
 	}
 }
+
+func TestAKnownFailureToRecoverAcceptsNoCrashAndNoExit(t *testing.T) {
+	const known = "api works again"
+	down := application.Trouble{Service: "api", Container: "api", Symptom: application.Down}
+	checkCrashCases(t, map[string]crashCase{
+		"the failure": {known, []application.Trouble{down}, nil, verdict.Pass},
+		"a crash":     {known, []application.Trouble{down, segfault}, []exits.Exit{segfaultExit}, verdict.Fail},
+		"an exit":     {known, []application.Trouble{down}, []exits.Exit{abortExit}, verdict.Unknown},
+	})
+}

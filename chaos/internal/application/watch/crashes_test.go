@@ -121,3 +121,22 @@ func TestACrashIsReportedAlthoughNoRecoveryFollowsIt(t *testing.T) {
 		t.Errorf("%q have failed", got)
 	}
 }
+
+func TestACrashAndAnotherFailureOfItsServiceHideNeither(t *testing.T) {
+	for about, change := range map[string]func(*project){
+		"it stays down": func(p *project) {
+			p.state = atWorker(func(_ time.Duration, s *containers.State) { s.Running = false })
+		},
+		"it never connects again": func(p *project) { p.sockets = pollingEvery(time.Second, struck, never) },
+	} {
+		for _, system := range []application.System{{}, loaded} {
+			p := crashing()
+			change(p)
+
+			r, err := p.run(t, system)
+			if got := r.FailedChecks(); err != nil || !slices.Equal(got, []string{"worker works again", nilMapCheck}) {
+				t.Errorf("%s: %q have failed, with the error %v", about, got, err)
+			}
+		}
+	}
+}

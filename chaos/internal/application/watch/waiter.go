@@ -79,19 +79,17 @@ func (wt *waiter) decide(a wait, asked time.Time) (r recovery, decided bool) {
 	var undecided []string // services that neither work nor have failed yet
 	var stranded []string  // checks that a trouble leaves without a result
 
-	for _, c := range m.checked() {
-		hasFailed := func(t trouble) bool { return t.Container == c.name && t.Symptom != application.LoadFails }
+	for _, c := range m.running() {
+		hasFailed := func(t trouble) bool {
+			return t.Container == c.name && t.Symptom != application.LoadFails && !t.isCrash()
+		}
 		if slices.ContainsFunc(a.found, hasFailed) {
 			continue
 		}
 
 		found := wt.checkContainer(c, m)
-		switch {
-		case c.isDown() && c.polled.Sub(later(c.since, asked)) > steady: // nothing will start it
+		if c.isDown() && c.polled.Sub(later(c.since, asked)) > steady { // nothing will start it
 			found.trouble = c.troubleNow(m)
-		case c.hasCrashed() && !c.isDown():
-			crash := c.crashTroubles()[0] // Stop adds the others
-			found = condition{missing: crash.Detail, trouble: crash}
 		}
 
 		isBack := found.missing == "" && c.polled.After(asked) // in virtual time, a poll of the same instant may have come first
@@ -124,16 +122,24 @@ func (wt *waiter) decide(a wait, asked time.Time) (r recovery, decided bool) {
 		}
 	}
 
-	if works {
+	// A crash fails the wait, but doesn't end it: whether its service works again is a check of its own.
+	if !slices.ContainsFunc(a.found, trouble.isCrash) { // Stop adds any further ones
+		for _, c := range m.checked() {
+			r.troubles = append(r.troubles, c.crashTroubles()...)
+		}
+	}
+
+	if works && !r.failed() {
 		return recovery{wait: a, took: worksSince.Sub(a.since)}, true
 	}
 	r.stranded = sets.Union(a.stranded, stranded)
 	hopeless := time.Since(m.weakDeadline()) > 4*max(m.timeLimit, m.baseline.Idle)+grace
-	if hopeless && !r.failed() {
-		r.troubles = []trouble{{
+	hasOnlyCrashes := len(sets.Filter(r.troubles, trouble.isCrash)) == len(r.troubles)
+	if hopeless && hasOnlyCrashes {
+		r.troubles = append(r.troubles, trouble{
 			Service: m.running()[0].service, Container: whole, since: a.since,
 			Symptom: application.Unseen, Detail: "neither worked nor failed for long enough",
-		}}
+		})
 	}
 	return r, r.failed() && (hopeless || m.explain(r.troubles, undecided))
 }

@@ -77,8 +77,8 @@ func ServiceExits(rec *record.Record) check.Report {
 	return c.Inconclusive(missing.Why + check.ToAccept("this is intended", missing.Line()))
 }
 
-// undeclaredExits returns the exits of services that need a declaration. It leaves out those that have failed the check of their
-// service, because a known finding must be able to accept them.
+// undeclaredExits returns the exits of services that need a declaration. It leaves out the proven crashes, because each fails a check of its
+// own.
 func undeclaredExits(rec *record.Record) []exits.OfService {
 	var troubles []application.Trouble
 	end := intervals.Always.To
@@ -87,14 +87,14 @@ func undeclaredExits(rec *record.Record) []exits.OfService {
 	}
 	if a := rec.Application; a != nil {
 		troubles = a.Troubles()
-		if rec.Interrupted { // the wait for the latest recovery may be about to find such a failure
+		if rec.Interrupted { // the faults after the latest recovery have no result
 			end = min(end, a.LastRecovered())
 		}
 	}
 
 	return sets.Filter(rec.Ends.Undeclared(), func(e exits.OfService) bool {
 		hasFailed := func(t application.Trouble) bool {
-			return t.Container == e.Node && t.HasExited() && (t.Symptom != application.Crashes || t.Crash == e.Crash)
+			return t.Container == e.Node && t.Symptom == application.Crashes && t.Crash == e.Crash
 		}
 		return e.At < end && !slices.ContainsFunc(troubles, hasFailed)
 	})
