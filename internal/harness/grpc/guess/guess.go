@@ -37,12 +37,13 @@ var verbs = map[linearizability.Kind]*regexp.Regexp{
 // These match the names of fields.
 var (
 	keyName       = words("key|k")
-	valueName     = words("(new)?(value|val)|v|new|data")
+	valueName     = words("(new)?(value|val)|v|new|data|desired")
 	expectName    = words("(expect|expected|old|prev|previous|compare)(value|val)?")
 	clientName    = words("(client|clerk|session)(id|uuid)|client|cid")
 	requestName   = words("(request|req|command|cmd|op)(id|seq|num|number|no)|(client)?(seq|sequence|serial)(id|num|number|no)?")
 	operationName = words("op|operation|optype|type|cmd|command|commandtype|action|method")
 	strongName    = words(".*(linearizable|strong)(read)?|consistent")
+	deletionName  = words("(is)?(deleted?|tombstone)")
 	termName      = words("(current|raft)?term")
 )
 
@@ -58,7 +59,7 @@ func Requests(schema grpc.Schema, kind linearizability.Kind) []string {
 		isOwn := matches(verbs[kind], m.Name())
 		word := string(kind)
 		for _, spelling := range []string{strings.ToUpper(word), word, strings.ToUpper(word[:1]) + word[1:]} {
-			b := builder{kind: kind, spelling: spelling, isOwn: isOwn}
+			b := builder{request: m.Input(), kind: kind, spelling: spelling, isOwn: isOwn}
 			line := schema.NameOf(m) + " " + b.object(m.Input(), 0)
 			switch {
 			case !b.isComplete() || slices.Contains(own, line) || slices.Contains(shared, line):
@@ -89,6 +90,7 @@ const depthMax = 2
 
 // builder writes the body of a request.
 type builder struct {
+	request  protoreflect.MessageDescriptor
 	kind     linearizability.Kind
 	spelling string // of the operation in a string
 	isOwn    bool   // the name of the method says the operation
@@ -132,15 +134,22 @@ func (b *builder) value(field protoreflect.FieldDescriptor, depth int) string {
 	case field.Enum() != nil:
 		return b.choice(grpc.ValuesOf(field.Enum()))
 	case field.Kind() == protoreflect.BoolKind:
-		if b.kind == linearizability.Get && matches(strongName, field.Name()) {
-			return "true"
-		}
-		return ""
+		return b.flag(field)
 	case field.Kind() == protoreflect.StringKind && !b.isOwn && matches(operationName, field.Name()):
 		b.selects = true
 		return `"` + b.spelling + `"`
 	}
 	return b.placeholder(field)
+}
+
+// flag sets a field that asks for a linearizable read, or that turns a put into a delete.
+func (b *builder) flag(field protoreflect.FieldDescriptor) string {
+	deletes := b.kind == linearizability.Delete && matches(deletionName, field.Name())
+	if deletes || b.kind == linearizability.Get && matches(strongName, field.Name()) {
+		b.selects = b.selects || deletes
+		return "true"
+	}
+	return ""
 }
 
 // nested fills a message inside the request. One that is named after an operation selects it.
@@ -185,7 +194,8 @@ func (b *builder) placeholder(field protoreflect.FieldDescriptor) string {
 	for _, p := range placeholders {
 		isNumber := p.name == "client" || p.name == "id"
 		isWanted := isNumber || slices.Contains(b.needed(), p.name) && !slices.Contains(b.placed, p.name)
-		if !isWanted || !matches(p.field, field.Name()) {
+		isOnlyField := p.name == "key" && b.isOwn && field.ContainingMessage() == b.request && b.request.Fields().Len() == 1
+		if !isWanted || !matches(p.field, field.Name()) && !isOnlyField {
 			continue
 		}
 
