@@ -17,6 +17,9 @@ import (
 	"raftlab/linearizability"
 )
 
+// declared is the error text of a reply that the description lists under follower.
+const declared = "status 421"
+
 // leaderOnly is a store whose nodes execute an operation unless `why` returns an error text.
 type leaderOnly struct {
 	store
@@ -32,7 +35,7 @@ func (s leaderOnly) Dial(node string, _ func(context.Context) (string, error)) (
 func (s leaderOnly) Do(context.Context, linearizability.Operation) linearizability.Result {
 	why := s.why(s.node)
 	if why != "" {
-		return linearizability.Result{Outcome: linearizability.Failed, Error: why}
+		return linearizability.Result{Outcome: linearizability.Failed, Error: why, Marks: linearizability.Marks{Follower: why == declared}}
 	}
 	return linearizability.Result{Outcome: linearizability.OK}
 }
@@ -53,6 +56,8 @@ func TestAfterAShortWarmUpOnlyFollowersThatNeverServeNeedNoFinalReads(t *testing
 		{"their disks are broken", nil, "n1", "open log: read-only file system", 0, verdict.Unknown},
 		{"they have served before", []string{"n1 n2 n3", "n1"}, "n1", "status 503", 0, verdict.Unknown},
 		{"they have served before, and now say that they do not lead", []string{"n1 n2 n3"}, "n1", "not the leader", 0, verdict.Unknown},
+		{"they have served before, and now give the declared refusal", []string{"n1 n2 n3"}, "n1", declared, 0, verdict.Pass},
+		{"all give the declared refusal", []string{"n1"}, "", declared, 0, verdict.Fail},
 		{"they hang", []string{"n1", "n2"}, "n1", "timeout", record.OperationMax * 4 / 5, verdict.Unknown},
 		{"only one of them refuses", []string{"n1 n2 n3"}, "n1 n2", "read-only", 0, verdict.Fail},
 		{"there is no leader", []string{"n1"}, "", "read-only", 0, verdict.Fail},
@@ -117,6 +122,7 @@ func TestTheFinalReadsEndSoonOnlyIfFollowersHaveNeverServed(t *testing.T) {
 		most    time.Duration
 	}{
 		{"they refuse with a plain status", "n1", 100, "status 503", time.Hour, []string{"n1"}, time.Second},
+		{"they have served, but give the declared refusal", "n1 n2 n3", 100, declared, time.Hour, []string{"n1"}, time.Second},
 		{"they say why", "n1", 100, "read-only", time.Hour, []string{"n1"}, time.Second},
 		{"they have served, and do so again after a while", "n1 n2 n3", 100, "not the leader", 3 * time.Second, []string{"n1", "n2", "n3"}, 4 * time.Second},
 		{"they have served a load that was slow", "n1 n2 n3", 2, "not the leader", 3 * time.Second, []string{"n1", "n2", "n3"}, 4 * time.Second},

@@ -24,6 +24,7 @@ var errOneNodeSuffices = errors.New("another node has executed all final operati
 // nodes have firstSuccessMax for their first success. If only the leader has ever served, they have only refusalsSuffice.
 //
 // The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
+// If the user has declared that only the leader serves, nothing needs to be shown: see othersAreFollowers.
 type operations struct {
 	workload.Generator
 	load  *loadgen.Load
@@ -39,6 +40,7 @@ type operations struct {
 	always   int                             // like `before`, but without the nodes that also refused several operations
 	refused  bool                            // a node refused such operations during the warm-up; set when the first node is complete
 	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
+	follows  map[string]bool                 // by node: its latest attempt had the declared refusal of a follower
 	firstAt  time.Time                       // when the first node was complete
 	late     bool                            // firstSuccessMax has passed since the first node was complete
 
@@ -57,6 +59,7 @@ func newOperations(driver *clients.Driver, f *record.FinalReads, end context.Can
 		Generator: &withTrialKeys{Generator: driver.Prepared.Generator, keys: driver.TrialKeys, read: map[string]int{}},
 		load:      driver.Load, nodes: f.Nodes, bound: f.Bound, end: end,
 		differ: differences{first: map[string]*string{}}, executed: map[string]linearizability.Kind{}, refusals: map[string][]string{},
+		follows: map[string]bool{},
 	}
 }
 
@@ -110,7 +113,13 @@ func (f *operations) Final(node string) (linearizability.Operation, bool) {
 // least the number of nodes that executed such operations during the warm-up.
 func (f *operations) suffices() bool {
 	asInWarmUp := f.refused && len(f.complete) == len(f.executed) && len(f.complete) >= f.before
-	return asInWarmUp || f.onlyLeaderServes()
+	return asInWarmUp || f.onlyLeaderServes() || f.othersAreFollowers()
+}
+
+// othersAreFollowers reports whether a node is complete, and each other one has given the refusal that the user has declared for followers.
+func (f *operations) othersAreFollowers() bool {
+	mayServe := func(node string) bool { return !f.follows[node] }
+	return len(f.complete) > 0 && !slices.ContainsFunc(sets.Except(f.nodes, f.complete), mayServe)
 }
 
 // onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either nodes have refused during the load
@@ -147,6 +156,7 @@ func (r refusalRecorder) Return(id int64, result linearizability.Result) (linear
 	defer f.mu.Unlock()
 	earlier := f.refusals[op.Node]
 	delete(f.refusals, op.Node)
+	f.follows[op.Node] = op.Marks.Follower
 
 	// A read without an answer fails too, and a client program gives up before the timeout.
 	if op.Outcome == linearizability.Failed && !op.Starting && op.Return-op.Call < r.timeout/2 {
@@ -167,7 +177,8 @@ func (f *operations) oneAtATime() bool {
 // again, but one that has always refused need only confirm this. The caller holds f.mu.
 func (f *operations) endIfComplete() {
 	isConfirmed := f.oneAtATime() && f.onlyLeaderServes() && time.Since(f.firstAt) >= refusalsSuffice
-	if isConfirmed || f.late && f.suffices() {
+	isDeclared := len(f.complete) < len(f.nodes) && f.othersAreFollowers()
+	if isConfirmed || isDeclared || f.late && f.suffices() {
 		f.end(errOneNodeSuffices)
 	}
 }
