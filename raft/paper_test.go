@@ -7,8 +7,7 @@ import (
 	"raftlab/raft/rafttest"
 )
 
-// Each test in this file quotes a rule of the paper that the scripts in testdata do not fully cover. divergence.md lists
-// every rule with its script or test.
+// Each test in this file quotes a rule of the paper that the scripts in testdata do not fully cover.
 
 // clusterLedByN1 returns a new cluster with n1 as the leader of term 2.
 func clusterLedByN1(voters int) *cluster {

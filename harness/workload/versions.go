@@ -8,7 +8,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// These are the functions of the workload `versions`, beside Change and ChangeMany. harness/docs/reference/workloads.md has the details.
+// These are the functions of the workload `versions`, beside Change and ChangeMany.
 const (
 	ReadAt   linearizability.Kind = calls.ReadAt   // Value: {"at":41}, or {"at":0} for now. Got: {"position":41,"state":{"a":"v3"}}
 	ChangeAt linearizability.Kind = calls.ChangeAt // optional: ReadAt and ChangeMany in one transaction. Got has the position of the change

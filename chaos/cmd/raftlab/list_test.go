@@ -1,13 +1,11 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/internal/testenv"
 )
 
 // listed returns the output of `raftlab list` in one line, with single spaces.
@@ -29,11 +27,7 @@ func TestListGroupsTheScenariosBySubject(t *testing.T) {
 	}
 }
 
-func TestListAndTheManualHaveEachScenarioThatRunTakes(t *testing.T) {
-	page, err := os.ReadFile("../../../harness/docs/reference/scenarios.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestListHasEachScenarioThatRunTakes(t *testing.T) {
 	table := outputOf(t, "list", "scenarios")
 
 	names := []string{"figure-8", "leader-chain", "kill-all"}
@@ -43,9 +37,8 @@ func TestListAndTheManualHaveEachScenarioThatRunTakes(t *testing.T) {
 	for _, name := range names {
 		_, isTaken := scenarios.Named(name)
 		isListed := strings.Count(table, "\n"+name+" ") == 1
-		isInManual := strings.Contains(string(page), "\n| `"+name+"` ")
-		if !isTaken || !isListed || !isInManual {
-			t.Errorf("%s: run takes it: %t; list has it once: %t; the manual has it: %t", name, isTaken, isListed, isInManual)
+		if !isTaken || !isListed {
+			t.Errorf("%s: run takes it: %t; list has it once: %t", name, isTaken, isListed)
 		}
 	}
 }
@@ -77,27 +70,6 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 	} {
 		if got := listed(t, name); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
-		}
-	}
-}
-
-func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
-	testenv.Long(t)
-	for _, path := range []string{"../../../harness/docs/reference/results.md", "../../../harness/docs/reference/checks.md"} {
-		page, err := os.ReadFile(path)
-		table := regexp.MustCompile(`(?m)^\| symptom.*\n.*\n((?:\|.*\n)+)`).FindSubmatch(page)
-		if table == nil {
-			t.Fatalf("%s has no table of symptoms; error %v", path, err)
-		}
-
-		for row := range strings.Lines(strings.ReplaceAll(string(table[1]), "`", "")) {
-			cells := strings.Split(row, "|")
-			want, _, _ := strings.Cut(strings.TrimSpace(cells[2]), ". ")
-			for name := range strings.SplitSeq(strings.TrimSpace(cells[1]), ", ") {
-				if got := listed(t, name); !strings.Contains(got, want) {
-					t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
-				}
-			}
 		}
 	}
 }

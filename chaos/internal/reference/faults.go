@@ -2,10 +2,11 @@ package reference
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
@@ -28,19 +29,25 @@ var backends = []struct {
 	{"programs", virtual.Programs{}},
 }
 
-func typeTable() (string, error) {
-	table := head("type", "what it does", "parameters, with their defaults", "backends")
-	for _, f := range fault.Types() {
-		var params []string
-		for _, p := range f.Params {
-			params = append(params, code(p.Name+"="+p.Default))
-		}
+// everywhere is the result of backendsOf for a fault that needs no particular backend.
+const everywhere = "all"
 
+// backendTable groups the fault types by the backends that support them, which `raftlab list` does not print.
+func backendTable() (string, error) {
+	types := map[string][]string{}
+	for _, f := range fault.Types() {
 		where, err := backendsOf(f)
 		if err != nil {
 			return "", err
 		}
-		table += row(code(humanize.Fault(string(f.Kind))), escapes.Replace(f.Does), strings.Join(params, " "), where)
+		if where != everywhere {
+			types[where] = append(types[where], code(humanize.Fault(string(f.Kind))))
+		}
+	}
+
+	table := head("types", "backends")
+	for _, where := range slices.Sorted(maps.Keys(types)) {
+		table += row(strings.Join(types[where], ", "), where)
 	}
 	return table, nil
 }
@@ -48,7 +55,7 @@ func typeTable() (string, error) {
 // backendsOf names the backends that can inject a fault with its default parameters. One that needs an option is in parentheses.
 func backendsOf(f fault.Type) (string, error) {
 	if f.Uses == nil {
-		return "all", nil
+		return everywhere, nil
 	}
 	needs, err := f.Uses(fault.Fault{Kind: f.Kind}, nil)
 	if err != nil {
@@ -75,16 +82,7 @@ func backendsOf(f fault.Type) (string, error) {
 	}
 
 	if unconditional == len(backends) {
-		return "all", nil
+		return everywhere, nil
 	}
 	return strings.Join(names, ", "), nil
-}
-
-// listedTable has the faults of the hunt of an application.
-func listedTable() string {
-	table := head("fault", "where", "what happens")
-	for _, f := range applist.Faults {
-		table += row(code(f.Name), f.Where, f.What)
-	}
-	return table
 }

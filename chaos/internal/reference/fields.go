@@ -1,13 +1,11 @@
 package reference
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/internal/launch"
 	"raftlab/internal/compose/xraftlab"
 )
 
@@ -46,33 +44,10 @@ func example(f xraftlab.Field) string {
 	return text
 }
 
-func fieldExamples() string {
-	var page strings.Builder
-	for _, f := range ownFields() {
-		fmt.Fprintf(&page, "\n**`%s`.** %s\n\n```yaml\n%s```\n", f.Name, f.About, example(f))
-	}
-	return page.String()
-}
-
 func httpTable() string {
 	page := head("field", "meaning", "example")
 	for _, f := range xraftlab.HTTP {
 		page += row(code(f.Name), f.About, code(f.Example))
 	}
 	return page
-}
-
-func flagTable() string {
-	var page strings.Builder
-	page.WriteString(head("subject", "fields"))
-	for _, section := range launch.NewFlags().Sections {
-		var names []string
-		for _, f := range flagFields(section.Flags) {
-			names = append(names, code(f.Name))
-		}
-		if len(names) > 0 {
-			page.WriteString(row(section.Title, strings.Join(names, ", ")))
-		}
-	}
-	return page.String()
 }

@@ -83,7 +83,7 @@ func schemaText() (string, error) {
 		if ownForms[f.Name] == nil {
 			return "", fmt.Errorf("reference: add the field %s to ownForms", f.Name)
 		}
-		fields[f.Name] = ownForms[f.Name].with("description", f.About)
+		fields[f.Name] = ownForms[f.Name].with("description", f.About+"\n\n"+example(f))
 	}
 	for _, f := range flagFields(launch.NewFlags().Set) {
 		fields[f.Name] = flagForm(f.Name).with("description", meaning(f))

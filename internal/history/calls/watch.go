@@ -1,5 +1,5 @@
 // Package calls has the inputs and outputs of the workloads watch, versions, lease and lock. The generators, the checkers, the adapters and the
-// report share them. harness/docs/reference/workloads.md describes them for the authors of clients.
+// report share them. Package workload describes them for the authors of clients.
 package calls
 
 import (

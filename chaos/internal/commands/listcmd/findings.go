@@ -83,7 +83,7 @@ func explainedPlan(text string) ([][]string, error) {
 	return rows, nil
 }
 
-// symptomRows says what results.md and checks.md say, which a test checks.
+// symptomRows explains each symptom of a failed check.
 var symptomRows = [][]string{
 	{"SYMPTOM", "CHECK", "THE RUN SHOWS"},
 	{"stale-read", "linearizable", "a read missed a write that was not lost"},
@@ -152,17 +152,15 @@ func listedAs(word string) string {
 	return orderOfCycle.ReplaceAllString(word, "$1")
 }
 
-var markup = regexp.MustCompile("[`\\[]|\\]\\(.*?\\)")
-
 func checkRows() [][]string {
 	rows := [][]string{{"CHECK", "FAILS IF"}}
 	for _, c := range checklist.Others {
 		for _, name := range c.Names {
-			rows = append(rows, []string{name, markup.ReplaceAllString(c.FailsIf, "")})
+			rows = append(rows, []string{name, strings.ReplaceAll(c.FailsIf, "`", "")})
 		}
 	}
 	for _, c := range checklist.All() {
-		rows = append(rows, []string{c.Name, markup.ReplaceAllString(c.FailsIf, "")})
+		rows = append(rows, []string{c.Name, strings.ReplaceAll(c.FailsIf, "`", "")})
 	}
 	return rows
 }

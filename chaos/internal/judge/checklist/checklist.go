@@ -1,4 +1,4 @@
-// Package checklist is the table of the lab's own checks. The verdict, the report and the manual all follow it. The checks of a history
+// Package checklist is the table of the lab's own checks. The verdict, the report and `raftlab list` all follow it. The checks of a history
 // belong to its workload, and those of an application have the names of its services and invariants.
 package checklist
 
@@ -72,7 +72,7 @@ type Check struct {
 	Excuse   Failure         // decides which causes can explain a FAIL of the whole check
 	Symptom  anomaly.Symptom // empty if package anomaly has none for it
 	Headline string          // of a report, unless the diagnosis has a title
-	FailsIf  string          // its row in the manual
+	FailsIf  string          // its row in `raftlab list checks`
 }
 
 // All returns the table.
@@ -123,37 +123,37 @@ var all = []Check{
 	{Name: Members, Class: Safety, Excuse: Wrong,
 		Headline: "A membership change was lost, or the nodes disagree about it.",
 		FailsIf: "the leader or an up-to-date follower denies an acknowledged `add` or `remove` for 10 s while writes succeed, and no " +
-			"other [command](projects.md#commands) explains this; or an up-to-date voter disagrees with its leader about the membership"},
+			"other command explains this; or an up-to-date voter disagrees with its leader about the membership"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
 		FailsIf:  "a reply reports an internal error; for raftd, also any reply or Go client result that the API rules out"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: anomaly.Crashed,
 		Headline: "A node reported a bug in its log.",
 		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an uncaught exception, and " +
-			"[no fault explains it](#panics-in-logs)"},
+			"no fault explains it"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
 	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: anomaly.Crashed,
-		FailsIf: "a node [exits](#exits) unexpectedly, even if a restart policy brings it back; " +
+		FailsIf: "a node exits unexpectedly, even if a restart policy brings it back; " +
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		FailsIf: "the run leaves containers or processes behind"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: anomaly.Stalled,
 		Headline: "The system did not serve its clients in time.",
-		FailsIf: "a connected majority breaks the [rule of progress](#the-rule-of-progress): for longer than the time limit, it has no " +
+		FailsIf: "a connected majority breaks the rule of progress: for longer than the time limit, it has no " +
 			"leader, serves no write or no read, or refuses a command, or a follower is stuck"},
 	{Name: Guarantees, Class: Waiting, Excuse: Wrong,
 		Headline: "A node broke a documented guarantee of availability or expiry.",
-		FailsIf: "a node of raftd fails a request that [its API](../../../node/API.md#availability) guarantees, a key expires late, or the run " +
+		FailsIf: "a node of raftd fails a request that its API guarantees, a key expires late, or the run " +
 			"has a liveness warning; in real time, the failures must last"},
 	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: anomaly.Stalled,
 		Headline: "The nodes did not converge in time after the last heal.",
 		FailsIf:  "the nodes do not reach the same applied index in time after all faults are healed, even if clients are served"},
 	{Name: FinalReads, Class: Recovery, Excuse: Finals, Symptom: anomaly.Stalled,
 		Headline: "A node served no reads after the last heal.",
-		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if [only the leader " +
-			"serves](client.md#the-outcome)"},
+		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if only the leader " +
+			"serves"},
 	{Name: Commands, Class: Recovery, Excuse: Converges,
 		Headline: "A command stopped working.",
 		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` worked earlier in the run, but now fails for " +
@@ -165,17 +165,17 @@ var all = []Check{
 			"failure that no check confirms in the end"},
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few replies to find a violation, an operation never succeeded, an " +
-			"expected election is missing, or the store [dropped a voter](#automatic-membership-changes) on its own or did not let a node join"},
+			"expected election is missing, or the store dropped a voter on its own or did not let a node join"},
 	{Name: Replies, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if a reply that could hide a violation has no [declared meaning](client.md#the-outcome)"},
+		FailsIf: "never; the verdict is UNKNOWN if a reply that could hide a violation has no declared meaning"},
 	{Name: ServiceExits, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if a service [exits](#exits) with a non-zero code that the lab didn't cause"},
+		FailsIf: "never; the verdict is UNKNOWN if a service exits with a non-zero code that the lab didn't cause"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the clients stopped too early, or the client exited unexpectedly"},
 	{Name: Loops, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if a Go program in virtual time [computes for 5 s without blocking](#endless-loops)"},
+		FailsIf: "never; the verdict is UNKNOWN if a Go program in virtual time computes for 5 s without blocking"},
 	{Name: Run, Class: Safety,
 		FailsIf: "never; the verdict is ENVIRONMENT if the run could not start or continue"},
 	{Name: Environment, Class: Safety,

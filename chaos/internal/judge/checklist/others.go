@@ -1,6 +1,6 @@
 package checklist
 
-// Other is a row of the manual for checks that a workload or an application brings along.
+// Other is a row of `raftlab list checks` for checks that a workload or an application brings along.
 type Other struct {
 	Names   []string
 	FailsIf string
@@ -17,7 +17,7 @@ var Others = []Other{
 	{Names: []string{"first in, first out, each element at most once"},
 		FailsIf: "`queue`: an element is lost, duplicated or reordered"},
 	{Names: []string{"no write is lost or invented", "no element is lost", "no element is lost or invented", "counter"},
-		FailsIf: "the history breaks the [model](workloads.md#weaker-promises) of the run, or the nodes do not converge"},
+		FailsIf: "the history breaks the model of the run, or the nodes do not converge"},
 	{Names: []string{"one holder at a time"},
 		FailsIf: "`lock`: two clients held the same lock, a holder lost it early, a fencing token did not grow, or the resource accepted an old" +
 			" token"},
@@ -37,22 +37,22 @@ var Others = []Other{
 		FailsIf: "`transactions`, `registers-txn`, `long-fork`, `write-skew`: no order of the transactions explains what they read. With " +
 			"`--level`, the check has the name of that level, and allows the anomalies that the level allows"},
 	{Names: []string{Function("NAME")},
-		FailsIf: "an operation type, such as `cas`, worked earlier but then fails for longer than the [time limit](#the-bounds) with no fault active, on one node or all"},
+		FailsIf: "an operation type, such as `cas`, worked earlier but then fails for longer than the time limit with no fault active, on one node or all"},
 	{Names: []string{"data"},
-		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not covered. Each invariant, service and " +
+		FailsIf: "never; an application without invariants lists it as not covered. Each invariant, service and " +
 			"load is a check of its own"},
 	{Names: []string{"SERVICE does not crash with CRASH"},
-		FailsIf: "a service [crashes](../guides/applications.md), or logs a Go runtime error. Each distinct crash is a check of its own, named " +
+		FailsIf: "a service crashes, or logs a Go runtime error. Each distinct crash is a check of its own, named " +
 			"by its signal, or by the first words of its message and its function"},
 	{Names: []string{"accepted work is done"},
-		FailsIf: "a request to an application succeeded, but [its usual writes](../guides/applications.md#lost-and-doubled-work) never follow"},
+		FailsIf: "a request to an application succeeded, but its usual writes never follow"},
 	{Names: []string{"work is done once"},
 		FailsIf: "a request to an application stored its work twice, and that work is not idempotent"},
 	{Names: []string{"the application catches up"},
-		FailsIf: "after a [burst](faults.md#burst-overload-and-retry-storms), the backlog does not shrink under a load that the application can handle" +
+		FailsIf: "after a burst, the backlog does not shrink under a load that the application can handle" +
 			" otherwise"},
 	{Names: []string{"a replica of SERVICE stops without a loss"},
-		FailsIf: "in three out of three stops, a [replica](faults.md#second-copy-races-and-graceful-shutdown) drops a request that it accepted " +
+		FailsIf: "in three out of three stops, a replica drops a request that it accepted " +
 			"from another service"},
 	{Names: []string{"writes were repeated"},
 		FailsIf: "never; the verdict is UNKNOWN if no repeated write of the workload `sessions` succeeded"},
