@@ -8,14 +8,14 @@ MUTANT  ?= local-read
 S       ?=
 TESTFLAGS ?=
 GOBUILD := GOGC=400 go build -ldflags=-s
-# With empty caches, Go compiles for minutes without a word. A recipe that begins with this reports every 30 seconds until it ends.
+# With empty caches, Go compiles silently for minutes. A recipe that starts with this prints progress every 30 seconds.
 STILL_COMPILING = { while sleep 30 >/dev/null 2>&1 && kill -0 $$$$ 2>/dev/null; do echo "still compiling"; done & }; trap "kill $$!" EXIT;
-# Only the lab decides whether there is a container engine, and which one. GOOS and GOARCH may be those of an image.
+# Only the lab decides whether a Docker daemon is available, and which one. GOOS and GOARCH may be those of an image.
 ENGINE  := GOOS= GOARCH= go run -ldflags=-s ./harness/cluster/docker/internal/engine
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
 
-# The programs and the tests share compiled packages only if their build flags are equal.
-# Their links strip the debug data (DWARF), so the compiler need not write it. The packages below chaos have no hot loops,
+# Binaries and tests share compiled packages only if their build flags match.
+# Linking strips the debug data (DWARF), so the compiler need not write it. The packages below chaos have no hot loops,
 # and compile much faster without inlining. internal/host/ownsource has the same flags.
 export CGO_ENABLED = 0
 export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false '-gcflags=raftlab/chaos/...=-l -dwarf=false'
@@ -25,7 +25,7 @@ export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dw
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
 
-# Go before 1.21 takes the version in go.mod for a syntax error. A later Go fetches that version, unless GOTOOLCHAIN is local.
+# Go before 1.21 rejects the version in go.mod as a syntax error. Later releases fetch that version, unless GOTOOLCHAIN is local.
 recent-go:
 	@need=$$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod); \
 	have=$$({ go version || (cd / && go version); } 2>/dev/null | sed -n 's/.* go1\.\([0-9]*\).*/\1/p'); \
@@ -45,17 +45,17 @@ lab:
 	@echo "compiling bin/raftlab; the first time takes a few minutes"
 	@$(STILL_COMPILING) $(GOBUILD) -o bin/raftlab ./chaos/cmd/raftlab
 
-# An installed raftlab carries the programs of the nodes for Linux, so that it needs neither Go nor this source.
+# An installed raftlab embeds the Linux node binaries, so that it needs neither Go nor this source.
 PREFIX  ?= /usr/local
 DESTDIR ?=
 # The recipes quote this path, so no shell expands the ~ that zsh and dash leave in PREFIX=~/.local.
 TARGET  := $(patsubst ~/%,$(HOME)/%,$(DESTDIR)$(PREFIX))
 CARRIED := internal/host/carried/linux
-# An installation needs the programs for this machine and for its Docker engine. A package can meet any engine.
+# An installation needs binaries for the CPU architectures of the host and its Docker daemon. A package needs them for all.
 ENGINE_ARCH = $(filter amd64 arm64,$(shell $(ENGINE) arch 2>/dev/null))
 PROCESSORS  = $(if $(filter package,$(MAKECMDGOALS)),amd64 arm64,$(sort $(shell go env GOARCH) $(ENGINE_ARCH)))
 
-# Compiling takes minutes, so this comes first. For a folder that does not exist yet, its nearest parent decides.
+# Compiling takes minutes, so this check comes first. If the directory doesn't exist yet, it checks the nearest parent.
 writable-prefix:
 	@for folder in bin share/man share/doc; do \
 	  dir="$(TARGET)/$$folder"; \
@@ -93,8 +93,8 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..."; VERSION overrides the release number
 	@internal/host/carried/package $(PLATFORMS)
 
-# The local Go compiles the programs for the platform of the Docker engine. Docker then builds the Dockerfile without the stage
-# that would compile them. This takes seconds, and Docker pulls no Go image.
+# The local Go compiles the binaries for the Docker daemon's platform, and Docker skips the Dockerfile's
+# build stage. This takes seconds, and Docker pulls no Go image.
 image: ## build the images raftlab/node:dev and raftlab/node:lab with the local Go
 	@echo "Compiling raftd and building its images. With empty caches, this takes a few minutes."
 	@set -e; arch=$$($(ENGINE) arch); \
@@ -117,8 +117,8 @@ lint: ## check the format, and run go vet and staticcheck
 	GOOS=linux GOARCH=arm64 go build -gcflags="all=-N -l -dwarf=false" -tags lab ./node/cmd/raftd ./chaos/agent # as make package does, but sooner; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-# Many tests wait for elections, so more of them run at a time than there are cores. GOGC saves a third of the CPU time of tests with
-# much garbage. `make lint` runs go vet.
+# Many tests wait for elections, so more of them run at a time than there are cores. GOGC saves a third of the CPU time in
+# allocation-heavy tests. `make lint` runs go vet.
 test: ## run the short tests, without root or Docker; Go's cache skips unchanged packages
 	GOGC=400 go test -short -vet=off -p 4 -parallel 8 $(TESTFLAGS) ./...
 	@echo "PASS    the short tests; make test-all also runs the long ones"
@@ -126,7 +126,7 @@ test: ## run the short tests, without root or Docker; Go's cache skips unchanged
 test-all: recent-go ## run every test once; needs root and Docker
 	@.ci/all
 
-# The race detector needs a C compiler. It checks the packages that use many goroutines: raftd's request path with its long tests too.
+# The race detector needs a C compiler. It covers the concurrent packages, including the long tests of raftd's request path.
 RACING := ./node ./node/client ./node/transport ./node/internal/driver ./node/internal/server ./node/internal/watch
 test-race: ## run the concurrent packages with the race detector
 	CGO_ENABLED=1 go test -count=1 -vet=off -timeout 30m -race $(RACING)
@@ -138,7 +138,7 @@ test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of th
 	@$(if $(RAFTLAB_IMAGE),,$(MAKE) --no-print-directory load-images)
 	RAFTLAB_KUBERNETES=1 go test -count=1 -vet=off -v -p 1 -timeout 30m -run '$(TESTS)' ./node/deploy/kubernetes ./harness/cluster/kubernetes
 
-# Local clusters have no registry, so the images are copied to their nodes. The name of the context tells which program can do this.
+# Local clusters have no registry, so the images are copied to their nodes. The context's name determines which tool does this.
 # Docker Desktop, Rancher Desktop and OrbStack use the images of the local Docker, so nothing is copied.
 load-images:
 	@set -e; context=$$(kubectl config current-context); \
@@ -172,12 +172,12 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@printf 'FROM raftlab/campaign:dev\nCOPY kubectl /usr/local/bin/\n' > bin/lab/Dockerfile
 	@$(ENGINE) build raftlab/lab:dev bin/lab
 
-# Without S, the runs are those of chaos/internal/commands/runcmd/suite.go. MUTANT has a default only for the images.
+# Without S, this runs the suite in chaos/internal/commands/runcmd/suite.go. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
 chaos: no-table lab ## run clusters under faults, and write runs/table.html and runs/junit.xml: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
 	@bin/raftlab run $(if $(S),$(S) --sim-seeds 500,--suite all) $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
 
-# If the build fails, the results of an earlier PASS must not stay.
+# A failed build must not leave the results of an earlier PASS behind.
 no-table:
 	@rm -f runs/table.html runs/table.md runs/junit.xml runs/simulator.json runs/simulator.html
 

@@ -1,7 +1,7 @@
-# Five nodes: one starts the cluster, the others join it. Works with `docker compose` and with docker-compose 1.29.
+# Five nodes, which choose one of themselves to bootstrap the cluster. Works with `docker compose` and with docker-compose 1.29.
 #   docker compose up -d          then: curl localhost:8000/
 #   docker compose kill n1        and watch: curl localhost:8001/
-# With --open, the nodes need no token, so their ports are published only on loopback. To publish them further, replace it with a token.
+# With --open, the nodes need no token, so their ports are published only on loopback. To expose them, replace --open with a token.
 # node/OPERATIONS.md shows how to replace a node, back up and restore.
 
 x-node: &node
