@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// forUsers has the packages of the table in .github/CONTRIBUTING.md.
+// forUsers has the packages that users import.
 var forUsers = []string{
 	"chaos", "chaos/chaostest", "chaos/composetest", "chaos/schedule",
 	"harness", "harness/workload", "harness/systems/httpkv", "harness/systems/raftkv",
