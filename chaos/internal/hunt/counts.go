@@ -150,8 +150,8 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	}
 }
 
-// wasLooping reports whether an interrupt has met a process that had stopped virtual time. The lab does not measure the programs of an
-// image, so there only the cost of the run tells a loop from a busy machine.
+// wasLooping reports whether an interrupt has met a process that had stopped virtual time. A correct image may compute for seconds, so
+// there only the cost of the run tells that it was a loop.
 func (o *Outcome) wasLooping() bool {
 	return o.loop() != "" && !o.Halt.Endless && (o.Halt.Computed > 0 || o.Expense != "")
 }

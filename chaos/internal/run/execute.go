@@ -18,6 +18,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*Rec
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	p := t.assemble(baseline, abort)
+	p.observer.Console.Interrupted = func() bool { return ctx.Err() != nil }
 	r := new(record.Record)
 
 	// Start the system, begin the history, and let the load run until faults may begin.

@@ -36,6 +36,8 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 		g.noteLimit(m)
 	case m.Op == protocol.SyncedOutside:
 		g.k.limits.Add(fmt.Sprintf("no disk fault hit the files that were synced outside the volumes, such as in %s", m.Data))
+	case m.Op == protocol.Busy:
+		g.noteBusy(time.Duration(m.A), g.clock.labTime(m.B))
 	case m.Op == wire.Broken:
 		g.giveUp(errors.New(string(m.Data)))
 	case m.Op == wire.Sync, m.Op == wire.SyncAll:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -24,6 +25,7 @@ import (
 // run in the order of their names. The order of the lab's own goroutines, which Go chooses, therefore does not reach a process.
 type conductor struct {
 	net       *network.Network
+	clients   net.IP // of the machine of the clients
 	limits    *limit.Set
 	setup     *machine.Setup
 	temp      *scratch.Dir // contains the root directory of each process

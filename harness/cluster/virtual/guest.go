@@ -35,8 +35,8 @@ type guest struct {
 	disk           *disk.Mount   // nil for a client, whose files nobody records
 	lag            time.Duration // see nodeLag
 	stdout, stderr io.Writer
-	assertions     io.Writer     // nil for a client
-	logEnd         func() string // nil for a client
+	assertions     io.Writer // nil for a client
+	log            *lines    // nil for a client
 	ended          func() bool
 	end            func(exit int) // only its first call has an effect
 	done           chan struct{}  // closed when the real process is gone
@@ -56,6 +56,9 @@ type guest struct {
 	missed   string // the last refused or ignored call that no process had tried before
 	missedAt time.Time
 	exited   bool // the supervisor has reported the end of its main command
+	busy     busyPeriod
+	served   bool    // it has replied on a connection that it has accepted
+	answered request // the last one
 	turns    atomic.Uint64
 	quit     atomic.Bool  // the process has ended by itself
 	signaled atomic.Bool  // a real signal has ended it, which another program of this machine may have sent
@@ -243,7 +246,7 @@ func (g *guest) finish(signal syscall.Signal) {
 	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
 	if !g.ended() && g.disk != nil && g.failedItself(exit) && time.Since(g.missedAt) < time.Second {
 		g.giveUp(fmt.Errorf("it exited after asking for %s; use containers, unless its log shows another cause: %s",
-			g.missed, g.logEnd()))
+			g.missed, g.log.end()))
 	}
 
 	g.quit.Store(!g.ended())

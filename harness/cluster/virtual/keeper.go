@@ -116,7 +116,7 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 
 func (k *keeper) ended(p *process) {
 	_, exit := p.state()
-	why := fmt.Errorf("%s exited with code %d: %s", k.machine.Name, exit, p.guest.logEnd())
+	why := fmt.Errorf("%s exited with code %d: %s", k.machine.Name, exit, p.guest.log.end())
 
 	k.started.decide(nil)
 	k.healthy.decide(why)

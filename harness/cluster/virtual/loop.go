@@ -8,23 +8,38 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/text/stacks"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
 
-// This file ends a process that does not pass the turn, and names its loop.
+// This file ends a process that never waits, and names its loop.
 
-// loopMin is the CPU time after which a node that has not waited ends the run. It exceeds the usual election timeouts.
-const loopMin = 5 * time.Second
+// The CPU time after which a process that has not waited ends the run. A node in Go always gets loopMin, which exceeds the usual election
+// timeouts. An image may have an interpreter or a compiler, so it gets loopMin only if its log shows that it repeats itself.
+const (
+	loopMin = 5 * time.Second
+	// imageLoopMin is for an image that either has served and logs no repetition, or has yet to serve and logs one.
+	imageLoopMin = 20 * time.Second
+	// imageStartMax is for an image that shows no sign of a loop, and may still load its code or its data.
+	imageStartMax = time.Minute
+)
 
-// loopAfter returns the value for overlay.Process.LoopAfter. A node may compute for long at its start, as for a key, and a restart repeats
-// that. The supervisor of an image has its own limit.
+// loopAfter returns the value for overlay.Process.LoopAfter, which measures only a Go program.
 func (g *guest) loopAfter() time.Duration {
 	if g.disk == nil || g.machine.Container != nil || !g.k.isUp.Load() {
 		return 0
 	}
-	return loopMin + 2*g.k.startup
+	return g.k.withStart(loopMin)
+}
+
+// withStart extends a limit. A node may compute for long at its start, as for a key, and a restart repeats that.
+func (k *conductor) withStart(limit time.Duration) time.Duration {
+	if !k.isUp.Load() {
+		return limit
+	}
+	return limit + 2*k.startup
 }
 
 func (k *conductor) noteStart(computed time.Duration) {
@@ -33,43 +48,91 @@ func (k *conductor) noteStart(computed time.Duration) {
 	}
 }
 
-// isBusy reports whether a process that has passed the turn has nearly stopped virtual time. The turn of an image has begun at `began`.
-func (g *guest) isBusy(began time.Duration) bool {
-	if g.machine.Container != nil {
-		return realTime()-began >= loopMin
-	}
-	return g.process.Computing >= time.Second || g.process.InSecond >= loopMin
+// busyPeriod is the time for which the programs of an image have not waited. It is zero until that has cost a second of CPU time.
+type busyPeriod struct {
+	began      time.Time
+	cpu, limit time.Duration
+	isLoop     bool // the CPU time has reached the limit
 }
 
-func realTime() time.Duration {
-	var now syscall.Timeval
-	_ = syscall.Gettimeofday(&now) // fails only for an invalid address
-	return time.Duration(now.Nano())
+// noteBusy takes the report of a supervisor.
+func (g *guest) noteBusy(cpu time.Duration, began time.Time) {
+	g.k.noteStart(cpu)
+	repeats := cpu >= loopMin && isRepetition(g.loggedSince(began), time.Since(began))
+	limit := g.k.withStart(imageLimit(g.served, repeats))
+	g.busy = busyPeriod{began: began, cpu: cpu, limit: limit, isLoop: cpu >= limit}
+}
+
+func imageLimit(served, repeats bool) time.Duration {
+	switch {
+	case served && repeats:
+		return loopMin
+	case served || repeats:
+		return imageLoopMin
+	}
+	return imageStartMax
+}
+
+func (g *guest) loggedSince(t time.Time) []containers.Line {
+	if g.log == nil {
+		return nil
+	}
+	return g.log.after(t.Add(-time.Millisecond)) // a process runs a little ahead of the lab
+}
+
+// checkBusy returns an error if a process that has passed the turn loops, or was nearly stopping virtual time when the run was halted.
+func (g *guest) checkBusy() error {
+	isBusy := g.process.Computing >= time.Second || g.process.InSecond >= loopMin
+	if g.machine.Container != nil {
+		isBusy = g.busy.cpu >= loopMin || g.served && g.busy.cpu > 0
+	}
+
+	switch {
+	case g.busy.isLoop:
+		return overlay.ErrLoops
+	case isBusy && g.k.halted():
+		return overlay.ErrHalted
+	}
+	return nil
 }
 
 // abandon ends the run, with the stacks of the process in its log.
 func (g *guest) abandon(cause error) {
 	halt := machine.Halt{At: time.Now(), Endless: errors.Is(cause, overlay.ErrLoops)}
+	limit := g.loopAfter()
+	began := halt.At
+	if g.busy.cpu > 0 {
+		limit = g.busy.limit
+		began = g.busy.began
+	}
 	if g.process != nil && g.machine.Container == nil {
 		halt.Computed = max(g.process.Computing, g.process.InSecond)
 	}
 
+	line := repeatedLine(g.loggedSince(began))  // before the stacks
 	_, printed := g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
-	frames := busyFrames(string(printed))
-	place := ""
-	if len(frames) > 0 {
-		place = fmt.Sprintf("; it was in %s at %s", frames[0].Function, frames[0].Line)
+	clues := ""
+	if frames := busyFrames(string(printed)); len(frames) > 0 {
+		clues = fmt.Sprintf("; it was in %s at %s", frames[0].Function, frames[0].Line)
 	}
+	if line != "" {
+		clues += fmt.Sprintf("; it kept logging %.200q", line)
+	}
+	clues += g.describeRequest()
 
+	computed := fmt.Sprintf("has computed for %v of CPU time without a wait%s", limit.Round(time.Second), clues)
+	isClusterNode := g.disk != nil && !g.k.setup.Application
 	switch {
-	case halt.Endless:
-		halt.Loop = fmt.Sprintf("%s has computed for %v of CPU time without a wait%s", g.name, g.loopAfter().Round(time.Second), place)
+	case halt.Endless && isClusterNode:
+		halt.Loop = g.name + " " + computed
 		g.k.fail(halt)
+	case halt.Endless:
+		g.fail(errors.New("it " + computed))
 	case errors.Is(cause, overlay.ErrHalted):
-		halt.Loop = g.name + " was computing without a wait, which stops virtual time" + place
+		halt.Loop = g.name + " was computing without a wait, which stops virtual time" + clues
 		g.k.fail(halt)
 	default:
-		g.fail(fmt.Errorf("%w%s", cause, place))
+		g.fail(fmt.Errorf("%w%s", cause, clues))
 	}
 	g.finish(syscall.SIGKILL)
 }

@@ -64,7 +64,7 @@ func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
 	g.stdout = log
 	g.stderr = log
 	g.assertions = &log.assertions
-	g.logEnd = log.end
+	g.log = &log.lines
 	g.clock = self.clock
 	g.disk = p.disk
 	g.lag = nodeLag

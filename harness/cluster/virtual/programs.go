@@ -134,6 +134,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	if c.conductor, err = newConductor(c.network, c.limits, c.options.Lab); err != nil {
 		return nil, err
 	}
+	c.conductor.clients = c.clients.IP
 	c.launch = c.startNode
 	c.options.Lab.Spawn = c.startClient
 	if listener, ok := harness.Capability[containers.Listener](system); ok { // only an application has one

@@ -26,6 +26,7 @@ type socket struct {
 	// What the guest knows.
 	connected, ended, failed bool
 	told, room               int
+	pending                  request // zero unless the guest owes a reply
 
 	// Guarded by conductor.mu.
 	changed, closed bool
@@ -90,6 +91,7 @@ func (g *guest) socketCall(m wire.Message) (int64, error) {
 		return s.setOption(m.A, m.B), nil
 	case wire.Data:
 		g.sent++
+		s.noteReply()
 		s.room -= len(m.Data)
 		_, _ = s.conn.Write(m.Data) // does not wait, because the guest knows the room
 	case wire.Taken:
@@ -243,6 +245,7 @@ func (s *socket) reportConn() {
 	c := s.conn.State()
 	if fresh := c.Unread[s.told:]; len(fresh) > 0 { // no more than the window, which is wire.DataMax
 		s.told += len(fresh)
+		s.noteRequest(fresh)
 		g.tell(wire.Message{Op: wire.Data, ID: s.id, Data: fresh})
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -37,11 +38,6 @@ func (g *guest) due(now time.Time) time.Time {
 // turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
 func (g *guest) turn() {
 	var err error
-	var began time.Duration
-	if g.machine.Container != nil {
-		began = realTime()
-	}
-
 	if g.process == nil {
 		err = g.start()
 	} else {
@@ -60,7 +56,7 @@ func (g *guest) turn() {
 		err = g.process.Continue()
 	}
 
-	for g.process != nil && g.collect() && err == nil && g.process.Asks && !g.k.halted() {
+	for g.process != nil && g.collect() && err == nil && g.process.Asks && !g.k.halted() && !g.busy.isLoop {
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
@@ -69,8 +65,8 @@ func (g *guest) turn() {
 		g.record()
 		g.k.noteStart(g.process.Computing)
 	}
-	if err == nil && g.process != nil && g.k.halted() && g.isBusy(began) {
-		err = overlay.ErrHalted
+	if err == nil && g.process != nil {
+		err = g.checkBusy()
 	}
 
 	switch {
@@ -162,7 +158,8 @@ func (g *guest) collect() (alive bool) {
 		if g.ended() {
 			return false
 		}
-		if m.Op != wire.Print || m.ID == 1 && g.disk == nil { // the output of a client is its answer
+		isLog := m.Op == wire.Print && (m.ID != 1 || g.disk != nil) // the output of a client is its answer
+		if !isLog && m.Op != protocol.Busy {
 			g.now.Out = mixed(g.now.Out, m)
 		}
 

@@ -57,7 +57,7 @@ var ErrAborted = errors.New("virtual time cannot continue the run")
 type Halt struct {
 	At       time.Time
 	Loop     string        // names the process that was computing without a wait, if any
-	Computed time.Duration // the CPU time of that loop; zero for an image, whose programs the lab does not measure
+	Computed time.Duration // the CPU time of that loop; zero for an image, which may well compute for seconds
 	Endless  bool          // the loop itself has ended the run
 }
 

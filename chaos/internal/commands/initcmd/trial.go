@@ -51,13 +51,17 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	if t.store != nil {
 		test = t.tryRequests
 	}
-	return c, t.await(ctx, launch.ReadyTimeout, func() error {
+	err = t.await(ctx, launch.ReadyTimeout, func() error {
 		err := test(ctx, c)
 		if errors.As(err, new(program.NotReady)) || errors.As(err, new(misfit)) {
 			return cmp.Or(dead.CheckMajority(ctx, c), err)
 		}
 		return err
 	})
+	if errors.Is(ctx.Err(), context.Canceled) {
+		t.say("stopped the nodes had started, and init was waiting for the replies to its trial requests")
+	}
+	return c, err
 }
 
 const (

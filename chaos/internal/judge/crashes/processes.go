@@ -41,7 +41,7 @@ func Loops(rec *record.Record) check.Report {
 	if rec.Halt == nil || !rec.Halt.Endless {
 		return check.Absent
 	}
-	const advice = "; virtual time cannot tell an endless loop from a busy-wait for another goroutine, " +
+	const advice = "; virtual time cannot tell an endless loop from a busy-wait for another thread, " +
 		"so make the loop block or sleep, or use another backend"
 	return check.Report{Looked: "the CPU time of each node between two waits"}.Inconclusive(rec.Halt.Loop + advice)
 }

@@ -22,6 +22,8 @@ type Console struct {
 	Print func(line string) // nil prints nothing
 	// Clock returns the time on the clock of the history. It is nil until the history begins, and the lines then have no time.
 	Clock func() time.Duration
+	// Interrupted reports whether the run was ended early, as by Ctrl-C. It may be nil.
+	Interrupted func() bool
 
 	mu        sync.Mutex // locked during each call of Print
 	postponed sync.Map   // for the number of a fault, the function that prints its line once
@@ -63,9 +65,11 @@ const (
 )
 
 // Waiting reports what the lab waits for, until the caller calls `end`. The function `why`, which may be nil, says what is missing now.
+// A wait that an interrupt ends is reported however short it was.
 func (c *Console) Waiting(why func() string, format string, args ...any) (end func()) {
 	began := time.Now()
-	return poll.InBackground(context.Background(), func(ctx context.Context) {
+	isCleanUp := c.isInterrupted()
+	stop := poll.InBackground(context.Background(), func(ctx context.Context) {
 		for silence := silenceFirst; sleep.For(ctx, silence); silence = silenceMax {
 			line := fmt.Sprintf(format, args...)
 			if why != nil {
@@ -74,4 +78,13 @@ func (c *Console) Waiting(why func() string, format string, args ...any) (end fu
 			c.Say("still waiting after %v for %s", time.Since(began).Round(time.Second), line)
 		}
 	})
+
+	return func() {
+		stop()
+		if !isCleanUp && c.isInterrupted() {
+			c.Say("interrupted while waiting for "+format, args...)
+		}
+	}
 }
+
+func (c *Console) isInterrupted() bool { return c.Interrupted != nil && c.Interrupted() }

@@ -14,8 +14,8 @@
 //     it delivers anything.
 //   - A stopped service refuses connections.
 //   - A name server shuffles the addresses of replicas. If any service runs from an image, a stopped service has no DNS name, as in Docker.
-//   - A process that computes for 40 s in one virtual second ends the run. So does a loop that lets the clock creep on. Such a run has no
-//     verdict, and its hunt is UNKNOWN. Only a Go program that computes for 5 s at one instant fails the run.
+//   - A Go program that computes for 40 s in one virtual second ends the run, also if it waits in between. Such a run has no verdict, and
+//     its hunt is UNKNOWN. The guide has the limits for a process that never waits.
 //   - A power cut never undoes a change of the permissions or times of a file. A restart changes the numbers of inodes.
 //
 // These hold for images, beside the gaps in the table of package kernel:

@@ -137,18 +137,15 @@ func TestLookForSpinSwallowsNoTrap(t *testing.T) {
 	expectOutput(t, probe(t, "traps"), "")
 }
 
-func TestWhatCannotGoOnEndsRunWithItsCause(t *testing.T) {
+func TestWaitInRealKernelEndsRunWithItsCause(t *testing.T) {
 	testenv.Long(t)
 	usual := environment
 	environment = append(slices.Clone(usual), patienceVariable+"=300ms")
 	defer func() { environment = usual }()
-	for mode, want := range map[string]string{
-		"count": "probe has computed for 300ms without a system call",
-		"stuck": "probe waits in the real kernel, in the system call read",
-	} {
-		if l := run(t, probe(t, mode), 1); !strings.Contains(l.broken, want) {
-			t.Errorf("%s: got %q, want %q", mode, l.broken, want)
-		}
+
+	const want = "probe waits in the real kernel, in the system call read"
+	if l := run(t, probe(t, "stuck"), 1); !strings.Contains(l.broken, want) {
+		t.Errorf("got %q, want %q", l.broken, want)
 	}
 }
 

@@ -93,6 +93,11 @@ type kernel struct {
 	ticker    tracee.Ticker // of the watchdog
 	ticking   bool
 	passed    time.Time // the real time at which the lab has last passed the turn
+
+	busy     busyPeriod
+	wasIdle  bool          // in the last step
+	resting  int           // threads that have work, but lose time; see thread.rest
+	measured time.Duration // the real CPU time of the supervisor; see measureBusyPeriod
 }
 
 // ended is the panic with which a supervisor ends. It is the exit code.
@@ -189,6 +194,7 @@ func (k *kernel) step() {
 		heap.Pop(&k.events).(*event).do()
 	}
 	k.wakeWatchers()
+	k.endBusyPeriod()
 
 	next, found := k.page.In.First()
 	if len(k.events) > 0 && (!found || k.events[0].at < next) {

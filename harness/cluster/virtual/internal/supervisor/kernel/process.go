@@ -4,6 +4,7 @@ package kernel
 
 import (
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -22,6 +23,8 @@ type process struct {
 	doomed  bool     // it has ordered a SIGKILL for later
 	status  unix.WaitStatus
 	used    int64 // CPU time that programs see
+
+	measured time.Duration // real CPU time; see measureBusyPeriod
 
 	signalfds map[descriptor]tracee.Signals // they may have been closed since
 	alarm     *timer

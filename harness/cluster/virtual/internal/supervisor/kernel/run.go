@@ -176,9 +176,8 @@ func LookOften() {
 // signOfLife is how long the lab hears nothing. It would take a supervisor on a busy machine for stuck.
 const signOfLife = 15 * time.Second
 
-// Patience is the CPU time for which a thread may compute without a call, and twice the real time for which it may wait in the real
-// kernel. Tests shorten it.
-var Patience = 20 * time.Second
+// Patience is the real time for which a thread may wait in the real kernel. Tests shorten it.
+var Patience = 10 * time.Second
 
 func (k *kernel) setTicking(on bool) {
 	if on && !k.ticking {
@@ -199,6 +198,8 @@ type watchdog struct {
 
 func (d *watchdog) tick() {
 	t := d.t
+	t.k.measureBusyPeriod()
+
 	d.ticks++
 	if d.ticks == 1 { // most ticks hit a thread that has just begun
 		d.began = tracee.UserTime(t.p.pid)
@@ -222,10 +223,7 @@ func (d *watchdog) tick() {
 	}
 
 	switch {
-	case used > Patience:
-		tracee.Fail("%s has computed for %v without a system call. If it waits in a loop that counts its turns, no other thread can end "+
-			"that wait in virtual time; use containers", t.p.program, Patience)
-	case d.asleep > Patience/2:
+	case d.asleep > Patience:
 		tracee.Fail("%s waits in the real kernel, in %s; use containers", t.p.program, describeCall(number))
 	case used > d.look:
 		d.look *= 2

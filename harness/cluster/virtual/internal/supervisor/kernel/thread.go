@@ -344,7 +344,9 @@ func (t *thread) nap() {
 
 // rest keeps the thread from running for a time, whatever happens.
 func (t *thread) rest(length int64) {
+	t.k.resting++
 	t.k.after(length, func() {
+		t.k.resting--
 		if !t.dead {
 			t.k.ready = append(t.k.ready, t)
 		}

@@ -70,6 +70,10 @@ const (
 	Quit                              // from the lab; A: the signal of supervisor.Stop
 	MakeSpecial                       // a link, pipe or socket on the disk; B: fs.FileMode, data: path, NUL, and the content of a link
 	SyncedOutside                     // from a supervisor with a disk; data: a directory outside of all Mounts, in which a file was synced
+
+	// Busy is from a supervisor whose programs have not waited for a second of CPU time. A is that CPU time, or zero when they have waited
+	// again, and B is when they began. Real time decides when it is sent, so it is no part of a fingerprint.
+	Busy
 )
 
 // KilledOutside explains a SIGKILL that neither a program nor the lab has sent.

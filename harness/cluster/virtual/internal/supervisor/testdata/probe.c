@@ -402,7 +402,6 @@ int main(int count, char **args) {
 		while (!flag) _mm_pause();
 		printf("%ld\n", now(CLOCK_MONOTONIC));
 	}
-	MODE("count") for (pthread_create(&thread, 0, release, 0); !flag;) rounds++;
 	MODE("stuck") { // the socket is ready for poll, but read waits for a second byte
 		socketpair(AF_UNIX, SOCK_STREAM, 0, pair), setsockopt(pair[0], SOL_SOCKET, SO_RCVLOWAT, &(int){2}, 4);
 		write(pair[1], "x", 1), read(pair[0], buffer, 2);

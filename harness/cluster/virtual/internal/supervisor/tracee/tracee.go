@@ -237,9 +237,17 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // UserTime returns the time for which a process has computed outside of the kernel.
-func UserTime(pid int) time.Duration {
+func UserTime(pid int) time.Duration { return readCPUClock(pid, userClock) }
+
+// CPUTime also has the time in the kernel. The pid 0 is the supervisor.
+func CPUTime(pid int) time.Duration { return readCPUClock(pid, wholeClock) }
+
+// These are CPUCLOCK_VIRT and CPUCLOCK_SCHED in linux/posix-timers.h.
+const userClock, wholeClock = 1, 2
+
+func readCPUClock(pid int, clock int32) time.Duration {
 	var used unix.Timespec
-	_ = unix.ClockGettime(^int32(pid)<<3|1, &used) // CPUCLOCK_VIRT in linux/posix-timers.h; a process that has ended uses no time
+	_ = unix.ClockGettime(^int32(pid)<<3|clock, &used) // a process that has ended uses no time
 	return time.Duration(used.Nano())
 }
 
