@@ -77,12 +77,18 @@ func (v *virtualNodes) record(ctx context.Context, test chaos.Test) (recorded *c
 		v.lab.Halted = func() bool { return ctx.Err() != nil && !errors.As(context.Cause(ctx), new(brokenClient)) }
 	}
 
-	enter.BubbleAt(ctx, v.start, func(ctx context.Context) {
+	outside := ctx
+	enter.BubbleAt(outside, v.start, func(ctx context.Context) {
 		if v.supervised() || child.HasLentCore() {
 			defer child.StayOnCore()()
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
-		v.lab.Abort = func() { cancel(machine.ErrAborted) }
+		v.lab.Abort = func() {
+			if v.lab.Halted != nil && v.lab.Halted() { // the interrupt has not yet reached the bubble
+				cancel(context.Cause(outside))
+			}
+			cancel(machine.ErrAborted)
+		}
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
 			closeSystem(s)

@@ -25,6 +25,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/virtual/machine"
 )
 
 // trial is a backend that tests the client as soon as the nodes are ready. If the client reports wrong outcomes, the run does not begin.
@@ -58,8 +59,8 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 		}
 		return err
 	})
-	if errors.Is(ctx.Err(), context.Canceled) {
-		t.say("stopped the nodes had started, and init was waiting for the replies to its trial requests")
+	if errors.Is(ctx.Err(), context.Canceled) && !errors.Is(context.Cause(ctx), machine.ErrAborted) {
+		t.say("wait    the nodes were running, but init had not finished its trial requests")
 	}
 	return c, err
 }

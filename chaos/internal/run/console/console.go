@@ -22,7 +22,7 @@ type Console struct {
 	Print func(line string) // nil prints nothing
 	// Clock returns the time on the clock of the history. It is nil until the history begins, and the lines then have no time.
 	Clock func() time.Duration
-	// Interrupted reports whether the run was ended early, as by Ctrl-C. It may be nil.
+	// Interrupted reports whether the run was ended from outside, as by Ctrl-C. It may be nil.
 	Interrupted func() bool
 
 	mu        sync.Mutex // locked during each call of Print
