@@ -198,6 +198,9 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 			n.Proven++
 		case !background:
 			n.Unproven++
+			if f.Evidence.Outcome == fault.Verified {
+				n.Unrecovered++
+			}
 		}
 		s.Summary.Faults[string(f.Fault.Kind)] = n
 	}

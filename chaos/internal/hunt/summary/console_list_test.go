@@ -102,6 +102,13 @@ func TestFaultsWithoutEvidenceAreCountedApart(t *testing.T) {
 	}
 }
 
+func TestAFaultAfterWhichTheStoreDidNotRecoverIsCounted(t *testing.T) {
+	s := Summary{Faults: map[string]Injections{"partition": {Unproven: 3, Unrecovered: 2}}}
+	if got, want := s.faultCounts(), "partition 2; 1 more had no verified effect"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestThreeFindingsFitOneScreenWithTheirCommands(t *testing.T) {
 	s := afterTheList()
 	s.Faults = map[string]Injections{"crash": {Proven: 1}}

@@ -171,12 +171,13 @@ func OutcomeReason(key string) string {
 
 // faultCounts returns a text such as "kill 57, pause 4", which begins with the most frequent type.
 func (s *Summary) faultCounts() string {
-	kinds := s.kinds(func(n Injections) bool { return n.Proven > 0 })
-	slices.SortStableFunc(kinds, func(a, b string) int { return s.Faults[b].Proven - s.Faults[a].Proven })
+	verified := func(n Injections) int { return n.Proven + n.Unrecovered }
+	kinds := s.kinds(func(n Injections) bool { return verified(n) > 0 })
+	slices.SortStableFunc(kinds, func(a, b string) int { return verified(s.Faults[b]) - verified(s.Faults[a]) })
 
 	var parts []string
 	for _, kind := range kinds {
-		parts = append(parts, humanize.Fault(kind)+" "+humanize.Thousands(s.Faults[kind].Proven))
+		parts = append(parts, humanize.Fault(kind)+" "+humanize.Thousands(verified(s.Faults[kind])))
 	}
 	text := cmp.Or(strings.Join(parts, ", "), "none")
 
@@ -184,8 +185,8 @@ func (s *Summary) faultCounts() string {
 	for _, n := range s.Faults {
 		all = all.Plus(n)
 	}
-	if all.Unproven > 0 {
-		text += "; " + humanize.Thousands(all.Unproven) + " more had no verified effect"
+	if unverified := all.Unproven - all.Unrecovered; unverified > 0 {
+		text += "; " + humanize.Thousands(unverified) + " more had no verified effect"
 	}
 	return text
 }

@@ -86,6 +86,8 @@ type Summary struct {
 type Injections struct {
 	Proven   int `json:"proven"`
 	Unproven int `json:"unproven,omitempty"`
+	// Unrecovered counts those of Unproven that have evidence, but after which the system did not recover.
+	Unrecovered int `json:"unrecovered,omitempty"`
 	// Background counts those with evidence that lasted for a whole run: see swarm.Background. They are not in Proven.
 	Background int `json:"background,omitempty"`
 	// Judged and Unjudged count the runs with this type, and not its faults. Unjudged leaves out the runs that a finding has.
@@ -169,7 +171,8 @@ func (s *Summary) DropChecked(later []verdict.Check) {
 // Plus returns the sum.
 func (n Injections) Plus(m Injections) Injections {
 	return Injections{
-		Proven: n.Proven + m.Proven, Unproven: n.Unproven + m.Unproven, Background: n.Background + m.Background,
+		Proven: n.Proven + m.Proven, Unproven: n.Unproven + m.Unproven, Unrecovered: n.Unrecovered + m.Unrecovered,
+		Background: n.Background + m.Background,
 		Judged: n.Judged + m.Judged, Unjudged: n.Unjudged + m.Unjudged,
 	}
 }
