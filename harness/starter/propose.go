@@ -19,6 +19,8 @@ type Proposal struct {
 	Client  string // name of the file in harness/examples/clients
 	// Prepare is the command that compiles the client, if it must be compiled.
 	Prepare string
+	// UsesLibrary means that the client is a template in which the user implements at first only get and put.
+	UsesLibrary bool
 	// Go and GoClient name the source of the nodes and of the client for the backend virtual, if it is known.
 	Go, GoClient string
 	// Environment has the variables of the client. A value can refer to variables of the compose file, such as ${PASSWORD}.
@@ -130,6 +132,12 @@ func lookUp(login map[string]string, nodes []Service) (values map[string]string,
 // compiles it.
 const Program = "raftlab-client"
 
+// BuildClient is the command that compiles a client in Go.
+const BuildClient = "go build -o " + Program + " " + Program + ".go"
+
+// Unknown returns the proposal for a system that raftlab does not know, without its nodes.
+func Unknown() Proposal { return Proposal{System: unknown.name, Client: unknown.client} }
+
 // Write selects the language of the client: python or go. In go, there is only a client for HTTP.
 func (p *Proposal) Write(language string) error {
 	file, known := map[string]string{"python": p.Client, "go": "go/client.go"}[language]
@@ -141,7 +149,7 @@ func (p *Proposal) Write(language string) error {
 	}
 	p.Client = file
 	if language == "go" {
-		p.Prepare = fmt.Sprintf("go build -o %s %s.go", Program, Program)
+		p.Prepare = BuildClient
 	}
 	return nil
 }

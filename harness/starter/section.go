@@ -48,6 +48,8 @@ func (p Proposal) Section(client string) string {
 	}
 	if k.functions != "" {
 		line("functions", k.functions)
+	} else if p.UsesLibrary {
+		b.WriteString("  functions: get,put # add delete, cas and status once the client implements them\n")
 	}
 	if k.commands != "" {
 		fmt.Fprintf(&b, "  client-commands: %s # for the `command` and `transfer` faults; these act on all of a node's data\n", k.commands)

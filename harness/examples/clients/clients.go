@@ -5,5 +5,5 @@ package clients
 
 import "embed"
 
-//go:embed *.py go/client.go library/client.go library/client.py
+//go:embed *.py go/client.go library/client.go library/resp.go library/client.py
 var Files embed.FS

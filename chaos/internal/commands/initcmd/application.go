@@ -13,26 +13,24 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/starter"
-	"raftlab/internal/host/ownname"
 )
 
 // writeApplication adds the section for an application to the compose file, whose content is `text`.
-func writeApplication(stdout io.Writer, path string, text []byte, p starter.Proposal) error {
+func writeApplication(stdout io.Writer, path string, text []byte, p starter.Proposal, again string) error {
 	fmt.Fprintf(stdout, "found   an application: %s\n", strings.Join(p.Others, ", "))
 	if len(p.Nodes) > 0 {
-		fmt.Fprintf(stdout, "        to test only the guarantees of %s, delete the new section and run %s init --nodes %[1]s\n",
-			p.Nodes[0], ownname.Command())
+		fmt.Fprintf(stdout, "        to test only the guarantees of %s, delete the new section and run %s --nodes %[1]s\n", p.Nodes[0], again)
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "review  %s\n", doubt)
 	}
-	return appendSection(stdout, path, text, p.Section(""))
+	return appendSection(stdout, path, text, p.Section(""), again)
 }
 
-func appendSection(stdout io.Writer, path string, text []byte, section string) error {
+func appendSection(stdout io.Writer, path string, text []byte, section, again string) error {
 	err := starter.Append(path, section)
 	if errors.Is(err, starter.ErrNotAppended) {
-		fmt.Fprintf(stdout, "add     this section to %s and run %s init again:\n\n", path, ownname.Command())
+		fmt.Fprintf(stdout, "add     this section to %s and run %s again:\n\n", path, again)
 		fmt.Fprintln(humanize.Raw(stdout), starter.Inline(text, section)) // with stars for a password, it would not work
 		return exit.Usage("%w", err)
 	} else if err == nil {
@@ -51,8 +49,7 @@ func tryApplication(stdout io.Writer, dir string, p *launch.Plan) error {
 	}
 	if result.Verdict == chaos.Pass {
 		fmt.Fprintf(stdout, "found   these connections: %s\n", result.Application.LinksText())
-		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # tries every fault on every service and connection\n", ownname.Command(),
-			humanize.Quoted(dir))
+		fmt.Fprintf(stdout, "next    %s --for 10m    # tries every fault on every service and connection\n", huntCommand(dir))
 	}
 	return exit.Code(result.ExitCode)
 }

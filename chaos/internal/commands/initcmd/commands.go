@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/launch"
@@ -39,6 +40,27 @@ func newProjectOf(args, files []string) (string, error) {
 		return "", exit.Usage("--command: %s already has an x-raftlab section; %s", f.File(), keepAdvice)
 	}
 	return newFile(filepath.Join(dir, ownComposeFile))
+}
+
+// writtenFor returns the compose file that an earlier init has written for the same commands, or an empty string.
+func writtenFor(commands, args, files []string) string {
+	if len(commands) == 0 || len(args)+len(files) > 1 {
+		return ""
+	}
+	paths := files
+	if len(files) == 0 {
+		dir := cmp.Or(cmp.Or(args...), ".")
+		paths = []string{filepath.Join(dir, folder.ComposeFile), filepath.Join(dir, ownComposeFile)}
+	}
+
+	for _, path := range paths {
+		text, _ := os.ReadFile(path) // a missing file has no commands
+		cluster, err := commandlines.Read(filepath.Dir(path), commands)
+		if err == nil && strings.HasPrefix(string(text), cluster.ComposeFile()) {
+			return path
+		}
+	}
+	return ""
 }
 
 const keepAdvice = "edit the commands in that file, delete it if init generated it, or choose a new name with -f"

@@ -32,6 +32,15 @@ type options struct {
 	hasLanguage        bool // the user has chosen it
 	protocol           string
 	profiles, commands []string
+
+	project string // the directory, or the compose files with + between them
+}
+
+// again returns the command that repeats init for the project.
+func (o options) again() string { return initCommand(o.project) }
+
+func initCommand(project string) string {
+	return ownname.Command() + " init" + strings.TrimSuffix(" "+humanize.Quoted(project), " .")
 }
 
 // Command returns `raftlab init`.
@@ -43,7 +52,8 @@ func Command(stdout io.Writer) *cobra.Command {
 		Use:   "init [FOLDER]",
 		Short: "Set up a compose project for testing, and run it once without faults",
 		Long: `Adds an x-raftlab section to the compose file in FOLDER (default: the current directory), then tries it on a private copy of the
-project. Your own containers and data are left alone. Rerun init after any edit. If the section exists, init only tests it.
+project. Your own containers and data are left alone. Rerun init after any edit. If the section exists, init only tests it,
+except that --protocol replaces a template that you haven't edited.
 
 A project is tested as a cluster if its configuration indicates replication, if it contains only databases, or if you pass --nodes. Anything else is
 tested as an application (see raftlab help applications). A cluster needs a client:
@@ -74,6 +84,9 @@ Lines that start with "review" point out what init couldn't work out. The last l
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			o.hasLanguage = c.Flags().Changed("language")
+			if written := writtenFor(o.commands, args, files); o.protocol != "" && written != "" { // the user has added the flag
+				args, files, o.commands = []string{written}, nil, nil
+			}
 			locate := projectOf
 			if len(o.commands) > 0 {
 				locate = newProjectOf
@@ -83,14 +96,14 @@ Lines that start with "review" point out what init couldn't work out. The last l
 				return err
 			}
 
+			o.project = dir
 			adapt, err := prepareFolder(stdout, dir, o)
 			if err != nil {
 				return err
 			}
 			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    %s init%s    # runs the project once without faults\n", ownname.Command(),
-					strings.TrimSuffix(" "+humanize.Quoted(dir), " ."))
+				fmt.Fprintf(stdout, "next    %s    # runs the project once without faults\n", o.again())
 				return nil
 			}
 			return tryFolder(stdout, dir, o.nodes != "")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -36,7 +35,7 @@ func switchToClient(stdout io.Writer, f *folder.Folder, language string) error {
 	example := templates[language]
 	fill := func(template []byte) []byte { return withRequests(f.HTTP, template) }
 	if f.HTTP.IsGRPC() {
-		example = path.Join(libraryFolder, "client"+path.Ext(example))
+		example = libraryTemplate(example)
 		fill = func(template []byte) []byte { return withExamplesFor("grpc", template) }
 	}
 	client, err := writeClient(stdout, f.Dir, example, fill)

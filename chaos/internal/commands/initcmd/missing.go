@@ -28,10 +28,17 @@ services:
 func explainMissingFile(stdout io.Writer, dir string) error {
 	root, _ := filepath.Abs(dir) // without a working directory, there is no source
 	if mains := mainPackages(root); len(mains) > 0 {
-		main, _ := filepath.Rel(root, mains[0]) // both paths are absolute
-		fmt.Fprintf(stdout, "found   Go source; init only needs each node's command line, for example:\n"+
-			"        %s init --command %s --command ...\n", ownname.Command(),
-			humanize.Quoted("./"+main+" --id 1 --listen :8001 --peers localhost:8002,localhost:8003"))
+		project := dir
+		if module := moduleOf(mains[0]); len(module) > len(root) { // the compose file belongs into the module
+			below, _ := filepath.Rel(root, module)
+			project, root = filepath.Join(dir, below), module
+		}
+		main, _ := filepath.Rel(root, mains[0]) // all paths are absolute
+		example := initCommand(project)
+		for id := 1; id <= 3; id++ {
+			example += " --command " + humanize.Quoted(fmt.Sprintf("./%s --id %d --listen :800%[2]d", main, id))
+		}
+		fmt.Fprintf(stdout, "found   Go source; init only needs each node's command line, for example:\n        %s\n", example)
 	}
 	fmt.Fprintf(stdout, "example a %s for a cluster; replace the arguments with your own:\n\n%s\n",
 		folder.ComposeFile, ExampleCluster)

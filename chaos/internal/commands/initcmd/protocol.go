@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/commands/exit"
+	"raftlab/harness/examples/clients"
 	"raftlab/harness/starter"
 )
 
@@ -21,6 +22,9 @@ var protocols = []string{"http", "grpc", "net/rpc", "resp", "own"}
 
 // libraryFolder has the templates in which the user calls the library of the store.
 const libraryFolder = "library"
+
+// libraryTemplate returns the template of that folder in the language of another one.
+func libraryTemplate(other string) string { return path.Join(libraryFolder, "client"+path.Ext(other)) }
 
 const libraryAdvice = "implement connect, get and put with your store's client library; status, command, del and cas are optional"
 
@@ -80,7 +84,8 @@ func (o *options) chooseClient(stdout io.Writer, p *starter.Proposal, main strin
 	}
 
 	if o.usesLibrary() {
-		p.Client = path.Join(libraryFolder, "client"+path.Ext(p.Client))
+		p.Client = libraryTemplate(p.Client)
+		p.UsesLibrary = true
 		p.Known = false
 	} else if o.protocol == "http" && o.language == "python" && p.Client != "client.py" {
 		p.Client = "client.py"
@@ -143,7 +148,8 @@ func ownSource(main string) (source []byte) {
 // exampleLine matches a comment of a template that is only for one protocol.
 var exampleLine = regexp.MustCompile(`^\s*(?://|#) (` + strings.Join(protocols, "|") + `): `)
 
-// withExamplesFor removes the examples for other protocols from a template.
+// withExamplesFor removes the examples for other protocols from a template. For RESP, it completes the one in Go, because a Redis library
+// would change the store's go.mod.
 func withExamplesFor(protocol string, template []byte) (client []byte) {
 	for line := range bytes.Lines(template) {
 		example := exampleLine.FindSubmatch(line)
@@ -152,6 +158,12 @@ func withExamplesFor(protocol string, template []byte) (client []byte) {
 		} else if string(example[1]) == protocol {
 			client = append(client, bytes.Replace(line, []byte(protocol+": "), nil, 1)...)
 		}
+	}
+
+	if protocol == "resp" && bytes.Contains(client, []byte("askRESP")) {
+		file, _ := clients.Files.ReadFile(path.Join(libraryFolder, "resp.go")) // it is embedded
+		_, functions, _ := bytes.Cut(file, []byte("\n)\n"))
+		client = append(client, functions...)
 	}
 	return client
 }

@@ -79,7 +79,7 @@ func prepareFolder(stdout io.Writer, dir string, o options) (adapt bool, err err
 		return false, exit.Usage("--protocol has no effect, because %s looks like an application; to test a cluster, list its nodes with --nodes", path)
 	}
 	if p.Application {
-		return false, writeApplication(stdout, path, text, p)
+		return false, writeApplication(stdout, path, text, p, o.again())
 	}
 
 	fmt.Fprintf(stdout, "found   %s: %s\n", p.System, strings.Join(p.Nodes, ", "))
@@ -89,8 +89,8 @@ func prepareFolder(stdout io.Writer, dir string, o options) (adapt bool, err err
 	choseOneNode := len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == ""
 	if len(p.Users) > 0 || choseOneNode {
 		fmt.Fprintf(stdout, "note    this section tests the cluster's guarantees; to test whether %s survive faults, delete it "+
-			"and run %s hunt on the directory (see %s help applications)\n",
-			cmp.Or(strings.Join(p.Users, ", "), "the other services"), ownname.Command(), ownname.Command())
+			"and run %s (see %s help applications)\n",
+			cmp.Or(strings.Join(p.Users, ", "), "the other services"), huntCommand(dir), ownname.Command())
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "review  %s\n", doubt)
@@ -114,7 +114,7 @@ func prepareFolder(stdout io.Writer, dir string, o options) (adapt bool, err err
 	if written != nil {
 		p.Prepare = strings.TrimSuffix(written.Prepare()+" && "+p.Prepare, " && ")
 	}
-	return writeProposal(stdout, f.Dir, path, text, p, o)
+	return writeProposal(stdout, f, text, p, o)
 }
 
 // keepSection is prepareFolder for a project that has the section already.
@@ -126,8 +126,7 @@ func keepSection(stdout io.Writer, f *folder.Folder, o options) (adapt bool, err
 	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
 		return false, exit.Usage("--profile: edit profile in the x-raftlab section of %s instead", f.File())
 	case o.protocol != "":
-		return false, exit.Usage("--protocol has no effect on an existing client; first delete the client and the x-raftlab section of %s; "+
-			"if init --command generated that file, delete the whole file and pass --command again", f.File())
+		return replaceTemplate(stdout, f, o)
 	case o.hasLanguage && f.HTTP != nil:
 		return true, switchToClient(stdout, f, o.language)
 	case o.hasLanguage && !hasTemplate(f, o.language):
@@ -145,47 +144,54 @@ func servicesOf(f *folder.Folder) ([]starter.Service, error) {
 	return project.Services, err
 }
 
-// writeProposal writes the client program, if any, and adds the section to the compose file, whose content is `text`. It returns true if the user
-// must first adapt one of them.
-func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Proposal, o options) (adapt bool, err error) {
+// writeProposal adds the section to the compose file, whose content is `text`, and writes the client program, if any. It returns true if
+// the user must first adapt one of them.
+func writeProposal(stdout io.Writer, f *folder.Folder, text []byte, p starter.Proposal, o options) (adapt bool, err error) {
+	section := p.Section(o.clientField(p))
+	if len(o.commands) > 0 && overlay.Supported() == nil {
+		section += "  backend: virtual # delete this line to run in containers\n"
+	}
+
+	unwritten := appendSection(stdout, f.File(), text, survey.Mark(section), o.again()) // the user may add it, and then needs the client
+	adapt, err = completeClient(stdout, f, p, o)
+	return adapt, cmp.Or(unwritten, err)
+}
+
+// clientField returns the program that the field client names.
+func (o options) clientField(p starter.Proposal) string {
+	if o.language == "go" {
+		return starter.Program
+	}
+	return starter.Program + filepath.Ext(p.Client)
+}
+
+// completeClient writes the client program, if the proposal has one, and says what the user must edit. It returns true if there is something.
+func completeClient(stdout io.Writer, f *folder.Folder, p starter.Proposal, o options) (adapt bool, err error) {
 	client := ""
 	if p.Client != "" {
-		client, err = writeClient(stdout, dir, p.Client, func(template []byte) []byte { return withExamplesFor(o.protocol, template) })
+		client, err = writeClient(stdout, f.Dir, p.Client, func(template []byte) []byte { return withExamplesFor(o.protocol, template) })
 		if err != nil {
 			return false, err
 		}
 	}
-
-	program := filepath.Join(dir, client)
-	if o.language == "go" {
-		client = starter.Program
-	}
-	section := p.Section(client)
-	if o.usesLibrary() {
-		section += "  functions: get,put # add delete, cas and status once the client implements them\n"
-	}
-	if len(o.commands) > 0 && overlay.Supported() == nil {
-		section += "  backend: virtual # delete this line to run in containers\n"
-	}
-	if err := appendSection(stdout, path, text, survey.Mark(section)); err != nil {
-		return false, err
-	}
+	program := filepath.Join(f.Dir, client)
+	otherProtocol := fmt.Sprintf("        %s --protocol own    # if your store has no HTTP API; or grpc, net/rpc, resp\n", o.again())
 
 	if o.describesGRPC() {
 		return false, nil // the trial finds the requests
 	}
 	if p.Client == "" {
 		if !p.Known {
-			fmt.Fprintf(stdout, "edit    %s: describe your store's requests under http (if it has no HTTP API, use init --protocol)\n", path)
+			fmt.Fprintf(stdout, "edit    %s: describe your store's requests under http\n%s", f.File(), otherProtocol)
 		}
 		return !p.Known, nil
 	}
 	if !p.Known {
-		advice := "describe your HTTP API in the settings at the top (for another protocol, use init --protocol)"
+		advice := "describe your HTTP API in the settings at the top\n" + otherProtocol
 		if o.usesLibrary() {
-			advice = libraryAdvice
+			advice = libraryAdvice + "\n"
 		}
-		fmt.Fprintf(stdout, "edit    %s: %s\n", program, advice)
+		fmt.Fprintf(stdout, "edit    %s: %s", program, advice)
 		return true, nil
 	}
 	if len(p.Missing) > 0 {
@@ -195,11 +201,11 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if p.Prepare != "" {
 		return false, nil // the run compiles the client
 	}
-	return false, starts(program, p.Environment["SQL"])
+	return false, starts(program, p.Environment["SQL"], o.again())
 }
 
 // starts returns an error if the client program ends with an error before its first operation, for example because it needs a driver.
-func starts(path, sql string) error {
+func starts(path, sql, again string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	program, err := filepath.Abs(path) // exec looks for a bare name in PATH only
@@ -213,18 +219,27 @@ func starts(path, sql string) error {
 	if err == nil || ctx.Err() != nil {
 		return nil // a slow start is no error
 	}
-	return fmt.Errorf("%s failed to start: %s; fix this and run %s init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()), ownname.Command())
+	return fmt.Errorf("%s failed to start: %s; fix this, and then run: %s", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()), again)
 }
 
-// writeClient copies an example client into the folder, unless a file with its name exists.
-func writeClient(stdout io.Writer, dir, example string, fill func(template []byte) []byte) (name string, err error) {
+// clientText returns an example client as init writes it.
+func clientText(example string, fill func(template []byte) []byte) ([]byte, error) {
 	program, err := clients.Files.ReadFile(example)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	program = fill(program)
 	if filepath.Ext(example) == ".go" { // the folder may contain a Go package of the user
 		program = append([]byte("//go:build ignore\n\n"), program...)
+	}
+	return program, nil
+}
+
+// writeClient copies an example client into the folder, unless a file with its name exists.
+func writeClient(stdout io.Writer, dir, example string, fill func(template []byte) []byte) (name string, err error) {
+	program, err := clientText(example, fill)
+	if err != nil {
+		return "", err
 	}
 
 	name = starter.Program + filepath.Ext(example)

@@ -26,11 +26,11 @@ const correctionsMax = 4
 // tryFolder checks the section against the running project, tests the client, and runs the scenario no-faults. `named` means that the
 // user has given --nodes.
 func tryFolder(stdout io.Writer, dir string, named bool) error {
-	system := humanize.Quoted(dir)
+	backend := ""
 	withoutDocker := needsVirtualTime(dir)
 	if withoutDocker {
 		fmt.Fprintln(stdout, "found   no Docker; running the Go source in virtual time instead")
-		system += " --backend virtual"
+		backend = " --backend virtual"
 	}
 
 	calm := func() *launch.Flags {
@@ -90,20 +90,27 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 				return err
 			}
 		}
-		fmt.Fprintf(stdout, "next    %s run %s --system %s\n", ownname.Command(), firstFaults(p.Services), system)
-		fmt.Fprintf(stdout, "        %s hunt %s --for 10m    # tries every applicable fault\n", ownname.Command(), system)
+		fmt.Fprintf(stdout, "next    %s run %s --system %s%s\n", ownname.Command(), firstFaults(p.Services), humanize.Quoted(dir), backend)
+		fmt.Fprintf(stdout, "        %s%s --for 10m    # tries every applicable fault\n", huntCommand(dir), backend)
 		fields := p.Folder().Flags
 		if fields["go"] != "" && (fields["go-client"] != "" || p.Described()) && !p.Virtual() {
-			fmt.Fprintf(stdout, "        %s hunt %s --for 10m --backend virtual    # the same, in virtual time\n",
-				ownname.Command(), humanize.Quoted(dir))
+			fmt.Fprintf(stdout, "        %s --for 10m --backend virtual    # the same, in virtual time\n", huntCommand(dir))
 		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do %s really replicate the same data? "+
 			"If not, fix nodes in x-raftlab. Does the client read from replicas that can lag?\n", p.Services)
-		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # if x-raftlab and the client are correct, this investigates the bug\n",
-			ownname.Command(), system)
+		fmt.Fprintf(stdout, "next    %s%s --for 10m    # if x-raftlab and the client are correct, this investigates the bug\n",
+			huntCommand(dir), backend)
 	}
 	return exit.Code(result.ExitCode)
+}
+
+// huntCommand returns the command for a hunt in a project. Only a directory can be its argument.
+func huntCommand(project string) string {
+	if info, err := os.Stat(project); err == nil && info.IsDir() {
+		return cli.Typed([]string{"hunt", project})
+	}
+	return cli.Typed([]string{"hunt", "--system", project})
 }
 
 // needsVirtualTime reports whether the section names Go source and no backend, and there is no Docker.

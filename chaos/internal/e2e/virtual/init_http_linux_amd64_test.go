@@ -44,6 +44,36 @@ func TestInitCompletesTheDescriptionOfTheTutorialAndChangesTheMembers(t *testing
 	}
 }
 
+func TestTheCommandsAtTheEndOfInitRunAsPrintedForAComposeFileWithAnyName(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := copyOfRaftExample(t)
+	e2e.WriteFiles(t, dir, map[string]string{"my deploy/three.yml": `x-node: &node {build: .., entrypoint: [/server, -members, "n1,n2,n3"], expose: [8000], volumes: [/data]}
+services: {n1: {<<: *node, command: [-id, n1]}, n2: {<<: *node, command: [-id, n2]}, n3: {<<: *node, command: [-id, n3]}}
+x-raftlab:
+  go: ../server
+  nodes: n*
+  rate: 20
+  http: {get: "GET /kv/{key}", put: "PUT /kv/{key} {value}", missing: 404, not-executed: 503, status: GET /status, role: role, term: term}
+`})
+	output, code := e2e.Shell(t, dir, withoutEngine+"raftlab init -f 'my deploy/three.yml'")
+	_, next, _ := strings.Cut(output, "\nnext ")
+	if code != verdict.ExitPass || !strings.Contains(next, " run ") || !strings.Contains(next, " hunt ") {
+		t.Fatalf("exit code %d: %s", code, output)
+	}
+
+	for line := range strings.Lines(next) {
+		command, _, _ := strings.Cut(strings.TrimSpace(line), "    #")
+		if strings.Contains(command, " hunt ") {
+			command += " --dry-run"
+		}
+		if output, code := e2e.Shell(t, dir, withoutEngine+command); code != verdict.ExitPass {
+			t.Errorf("%s: exit code %d: %s", command, code, output)
+		}
+	}
+}
+
 func TestInitShowsTheLineTheRequestAndTheReplyThatDoNotFit(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

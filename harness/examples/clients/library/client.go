@@ -20,13 +20,13 @@ import (
 // connection is your library's type for a connection to one node.
 // grpc: For gRPC, it is *grpc.ClientConn.
 // net/rpc: For net/rpc, it is *rpc.Client.
-// resp: For go-redis, it is *redis.Client.
+// resp: For RESP, it is *textproto.Conn of net/textproto. See askRESP at the end.
 type connection = interface{ Close() error }
 
 func connect(ctx context.Context, endpoint string) (connection, error) {
 	// grpc: return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	// net/rpc: return rpc.Dial("tcp", endpoint)
-	// resp: return redis.NewClient(&redis.Options{Addr: endpoint, MaxRetries: -1, Protocol: 2}), nil
+	// resp: return textproto.Dial("tcp", endpoint)
 	return nil, errors.New("fill in the function connect of the client")
 }
 
@@ -37,7 +37,7 @@ func get(ctx context.Context, c connection, op operation) (string, error) {
 	// net/rpc: var reply kv.GetReply
 	// net/rpc: err := c.Call("KV.Get", &kv.GetArgs{Key: op.Key}, &reply)
 	// net/rpc: return reply.Value, errorOf(err, reply.Err)
-	// resp: return c.Get(ctx, op.Key).Result()
+	// resp: return askRESP(c, "GET", op.Key)
 	return "", errorOf(nil, "fill in the function get of the client")
 }
 
@@ -48,7 +48,8 @@ func put(ctx context.Context, c connection, op operation) error {
 	// net/rpc: var reply kv.PutReply
 	// net/rpc: err := c.Call("KV.Put", &kv.PutArgs{Key: op.Key, Value: op.Value}, &reply)
 	// net/rpc: return errorOf(err, reply.Err)
-	// resp: return c.Set(ctx, op.Key, op.Value, 0).Err()
+	// resp: _, err := askRESP(c, "SET", op.Key, op.Value)
+	// resp: return err
 	return errorOf(nil, "fill in the function put of the client")
 }
 
@@ -69,9 +70,10 @@ func statusOf(ctx context.Context, c connection) (map[string]any, error) {
 	// net/rpc: var reply kv.StatusReply
 	// net/rpc: err := c.Call("KV.Status", &kv.StatusArgs{}, &reply)
 	// net/rpc: return map[string]any{"role": reply.Role, "term": reply.Term}, err
-	// resp: reply := redis.NewMapStringInterfaceCmd(ctx, "STATUS")
-	// resp: c.Process(ctx, reply)
-	// resp: return reply.Result()
+	// resp: reply, err := askRESP(c, "STATUS")
+	// resp: role, term := "", 0
+	// resp: fmt.Sscanf(reply, "role %s term %d", &role, &term)
+	// resp: return map[string]any{"role": role, "term": term}, err
 	return nil, errNoFunction
 }
 
@@ -80,7 +82,7 @@ func statusOf(ctx context.Context, c connection) (map[string]any, error) {
 func command(ctx context.Context, c connection, op operation) error {
 	// grpc: if op.Value == "remove" { _, err := pb.NewKVClient(c).Remove(ctx, &pb.RemoveRequest{Id: op.Other}); return err }
 	// net/rpc: if op.Value == "remove" { return c.Call("KV.Remove", &kv.RemoveArgs{ID: op.Other}, &kv.RemoveReply{}) }
-	// resp: if op.Value == "remove" { return c.Do(ctx, "REMOVE", op.Other).Err() }
+	// resp: if op.Value == "remove" { _, err := askRESP(c, "REMOVE", op.Other); return err }
 	return errNoFunction
 }
 

@@ -1,0 +1,101 @@
+package starter
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// clientFields are the fields of a section that depend on the choice of a client.
+var clientFields = []string{"prepare", "client", "go-client", "functions", "http", "grpc"}
+
+// IsTemplate reports whether the field http or grpc, with these values by their names, is still what Describe or DescribeGRPC writes.
+func IsTemplate(api map[string]string) bool {
+	var template map[string]map[string]string
+	_ = yaml.Unmarshal([]byte(anyAPI), &template) // the constant is valid
+
+	_, hasProto := api["proto"]
+	return hasProto && len(api) == 1 || maps.Equal(api, template["http"])
+}
+
+// ReplaceClient gives the section of a compose file the client of the proposal. All other lines of the file stay as they are.
+func (p Proposal) ReplaceClient(path, client string) error {
+	before, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	var added strings.Builder
+	for name, lines := range fieldsOf(p.Section(client)) {
+		if slices.Contains(clientFields, name) {
+			added.WriteString(lines)
+		}
+	}
+	pending := added.String()
+	if strings.Contains(string(before), "\r\n") {
+		pending = strings.ReplaceAll(pending, "\n", "\r\n")
+	}
+
+	var after strings.Builder
+	for name, lines := range fieldsOf(string(before)) {
+		if slices.Contains(clientFields, name) {
+			lines = pending
+			pending = ""
+		}
+		after.WriteString(lines)
+	}
+
+	if !changesOnlyClient(string(before), after.String(), added.String()) {
+		return fmt.Errorf("%s has no x-raftlab section with one field per line; write these fields into it:\n%s", path, &added)
+	}
+	return os.WriteFile(path, []byte(after.String()), 0o644) // the file keeps its permissions
+}
+
+// fieldsOf splits a compose file. A field of the section comes with its name and all its lines, and any other line without a name.
+func fieldsOf(file string) iter.Seq2[string, string] {
+	return func(yield func(name, lines string) bool) {
+		inSection := false
+		for rest := slices.Collect(strings.Lines(file)); len(rest) > 0; {
+			key, _, _ := strings.Cut(rest[0], ":")
+			if key != "" && !strings.ContainsRune(" #\r\n", rune(key[0])) {
+				inSection = key == field
+			}
+
+			name, isField := strings.CutPrefix(key, "  ")
+			count := 1
+			if !inSection || !isField {
+				name = ""
+			}
+			for name != "" && count < len(rest) && strings.HasPrefix(rest[count], "   ") {
+				count++
+			}
+
+			if !yield(name, strings.Join(rest[:count], "")) {
+				return
+			}
+			rest = rest[count:]
+		}
+	}
+}
+
+// changesOnlyClient reports whether the new file means the same as the old one, except that it has the added fields for its client.
+func changesOnlyClient(before, after, added string) bool {
+	var want, got, fields map[string]any
+	if yaml.Unmarshal([]byte(before), &want) != nil || yaml.Unmarshal([]byte(after), &got) != nil || yaml.Unmarshal([]byte(added), &fields) != nil {
+		return false
+	}
+
+	section, hasSection := want[field].(map[string]any)
+	if !hasSection {
+		return false
+	}
+	maps.DeleteFunc(section, func(name string, _ any) bool { return slices.Contains(clientFields, name) })
+	maps.Copy(section, fields)
+	return reflect.DeepEqual(want, got)
+}
