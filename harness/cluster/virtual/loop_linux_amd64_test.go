@@ -28,8 +28,20 @@ func (s *busyStore) ConnectWith(dial harness.DialFunc) {
 	s.client.Transport = &http.Transport{DialContext: dial, DisableKeepAlives: true}
 }
 
-// askBusyImage runs testdata/busy as the image of a node, and requests these paths. It returns the error of the backend or of a request.
-func askBusyImage(t *testing.T, atStart string, paths ...string) (err error) {
+func (s *busyStore) Ready(_ context.Context, endpoint string) error {
+	return s.get(endpoint, "/nothing")
+}
+
+func (s *busyStore) get(endpoint, path string) error {
+	reply, err := s.client.Get("http://" + endpoint + path)
+	if err != nil {
+		return err
+	}
+	return reply.Body.Close()
+}
+
+// askBusyImage runs testdata/busy as the image of a node, and requests a path. It returns the error of the backend or of the request.
+func askBusyImage(t *testing.T, atStart, path string) (err error) {
 	t.Helper()
 	testenv.Long(t)
 	testenv.Require(t, machine.CheckSupervisor())
@@ -53,13 +65,7 @@ func askBusyImage(t *testing.T, atStart string, paths ...string) (err error) {
 		}
 
 		endpoint, failed := c.Endpoint(ctx, "n1")
-		for _, path := range paths {
-			reply, err := store.client.Get("http://" + endpoint + path)
-			if err == nil {
-				err = reply.Body.Close()
-			}
-			failed = errors.Join(failed, err)
-		}
+		failed = errors.Join(failed, store.get(endpoint, path))
 		err = errors.Join(c.(control.Exact).Broken(), failed, c.Close(ctx))
 	})
 	return err
@@ -76,17 +82,17 @@ func expectLoop(t *testing.T, err error, want ...string) {
 }
 
 func TestALoopInAnImageIsNamedWithItsLogLineAndItsRequest(t *testing.T) {
-	err := askBusyImage(t, "nothing", "/nothing", "/retry")
+	err := askBusyImage(t, "nothing", "/retry")
 	expectLoop(t, err, "n1 has computed for", "cannot apply the entry", `the pending request was "GET /retry"`)
 }
 
 func TestALoopWithoutSystemCallsInAnImageIsNamedWithItsRequest(t *testing.T) {
-	err := askBusyImage(t, "nothing", "/nothing", "/count")
+	err := askBusyImage(t, "nothing", "/count")
 	expectLoop(t, err, "n1 has computed for", `the pending request was "GET /count"`)
 }
 
 func TestAnImageMayRecoverForLongAtItsStartAndInARequest(t *testing.T) {
-	if err := askBusyImage(t, "recover", "/nothing", "/recover", "/nothing"); err != nil {
+	if err := askBusyImage(t, "recover", "/recover"); err != nil {
 		t.Errorf("seed 1: %v", err)
 	}
 }
