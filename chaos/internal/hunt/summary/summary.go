@@ -173,7 +173,7 @@ func (n Injections) Plus(m Injections) Injections {
 	return Injections{
 		Proven: n.Proven + m.Proven, Unproven: n.Unproven + m.Unproven, Unrecovered: n.Unrecovered + m.Unrecovered,
 		Background: n.Background + m.Background,
-		Judged: n.Judged + m.Judged, Unjudged: n.Unjudged + m.Unjudged,
+		Judged:     n.Judged + m.Judged, Unjudged: n.Unjudged + m.Unjudged,
 	}
 }
 
