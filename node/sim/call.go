@@ -80,8 +80,9 @@ func (x *call) encode() {
 	x.data = encoded(x.txn)
 }
 
-// chooseStrict makes half of the calls strict that the server would make strict. The others stand for the nodes of the previous release.
-// Every other one has a ClientKey, and its token gets another name after each unclear attempt.
+// chooseStrict sets the flags of a command that only newer releases send, such as Strict and Explicit, according to the call's id. Only
+// half of the calls that the server would make strict become so; the others stand for nodes of the previous release. Some calls also get a
+// ClientKey, whose token changes after each attempt with an unknown outcome.
 func (x *call) chooseStrict() {
 	deletesPrefix := x.txn != nil && slices.ContainsFunc(x.txn.Then, func(s kv.Step) bool { return s.Op == kv.DeletePrefix })
 	c := &x.command

@@ -28,7 +28,7 @@ func (h *history) add(x *call) {
 	x.id = int64(len(h.calls))
 }
 
-// answered takes in the answer that a call has just got.
+// answered has the ledger check the answer that a call has just got, and marks any rare event in it.
 func (h *history) answered(x *call) {
 	a := x.answer
 	h.ledger.checkAnswer(x, a)
@@ -56,7 +56,7 @@ func (h *history) answered(x *call) {
 	}
 }
 
-// ended takes in the outcome of a call.
+// ended counts a finished call. If it is a write that has certainly failed, it tells the ledger, so that no entry may contain it.
 func (h *history) ended(x *call) {
 	h.returned++
 	if x.outcome == linearizability.Failed && x.value != "" {

@@ -32,7 +32,7 @@ type observed struct {
 	leadsUntil raft.Index                            // a removed leader must step down after the commit of this entry; zero for other nodes
 }
 
-// started runs when a node has started.
+// started records the role, the term and the configuration with which a node has started.
 func (o *monitor) started(m *node) {
 	r := m.raft
 	m.role, m.term, m.committed = r.Role(), r.Term(), r.Committed()
@@ -40,7 +40,7 @@ func (o *monitor) started(m *node) {
 	o.membership.record(m)
 }
 
-// exiting runs just before the process of a node ends.
+// exiting records the last configuration of a node, just before its process exits.
 func (o *monitor) exiting(m *node) {
 	if m.driver != nil {
 		o.membership.record(m)
@@ -48,7 +48,7 @@ func (o *monitor) exiting(m *node) {
 	o.safety.Down(m.id)
 }
 
-// handled runs after each event of a node.
+// handled checks Raft's safety properties after each event of a node, and records what the event has changed.
 func (o *monitor) handled(m *node) {
 	r := m.raft
 	if err := o.safety.Observe(r); err != nil {

@@ -60,7 +60,7 @@ func (t *toppler) begin(f Fault) {
 	}
 }
 
-// roleChanged runs when a node has a new role or term.
+// roleChanged plans the faults for a node that has a new role or term, if it is now the leader.
 func (t *toppler) roleChanged(m *node) {
 	if m.role == raft.Leader && t.till.churn > t.clock.now {
 		t.operator.requestRemovals(m, t.churnMore)
@@ -69,7 +69,7 @@ func (t *toppler) roleChanged(m *node) {
 	t.toppleIfLeader(m)
 }
 
-// committed runs when the commit index of a leader has moved.
+// committed makes a leader fail right after its commit index has moved, if that was planned.
 func (t *toppler) committed(m *node) {
 	if t.failAt[m.slot].commit {
 		t.mark("leader-failed-as-it-committed")

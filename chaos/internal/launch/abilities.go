@@ -32,7 +32,7 @@ func (a abilities) check(f fault.Fault, system harness.System) error {
 	return err
 }
 
-// of returns what decides whether a fault is possible.
+// of returns the backend to ask whether a fault is possible. For the user's running raftd, that backend refuses to replace nodes.
 func (a abilities) of(f fault.Fault) control.Able {
 	if a.keepsMembers && f.Kind != fault.Add {
 		return keepingMembers{a.backend}

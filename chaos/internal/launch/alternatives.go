@@ -10,8 +10,9 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// alternatives are the groups of node settings in x-raftlab. A schedule stands in many files, so its lines `setting` have stars for a
-// secret, and the alternatives give it back.
+// alternatives are the groups of node settings in x-raftlab from which a hunt draws, such as several snapshot intervals. A setting may
+// contain a secret, and a schedule is written to many files. So the schedule's `setting` lines have stars in place of secrets, and this
+// type restores them.
 type alternatives struct {
 	groups   map[string][]string
 	unmasked map[string]string // by the lines of the schedule
@@ -35,7 +36,7 @@ func (a *alternatives) mask(settings []string) ([]string, error) {
 	return settings, nil
 }
 
-// plain replaces each setting that has stars by its alternative.
+// plain returns the settings with their secrets. Each one that has stars must match exactly one alternative.
 func (a alternatives) plain(settings []string) ([]string, error) {
 	all := slices.Concat(slices.Collect(maps.Values(a.groups))...)
 	slices.Sort(all)
@@ -118,7 +119,7 @@ func (p *Plan) drawnSettings() (groups [][]string, gaps []scope.Gap, err error) 
 	return groups, nil, nil
 }
 
-// startedByOthers says why the lab cannot give settings to containers, or returns an empty string.
+// startedByOthers says why the lab cannot pass the `setting` lines of a schedule to the nodes, or returns an empty string if it can.
 func (p *Plan) startedByOthers() (why string) {
 	_, composed := p.backend.(composeBackend)
 	if !composed || p.Application() {

@@ -152,7 +152,7 @@ func wrongBackend(rule flagRule, chosen, accepting backend) error {
 	return usage("--%s needs %s", rule.flag, strings.Join(ways, " or "))
 }
 
-// ownNodes is the part of a backend that is the same wherever the lab creates the nodes n1, n2, and so on.
+// ownNodes implements the methods that are the same in each backend that creates its own nodes, named n1, n2, and so on.
 type ownNodes struct{}
 
 func (ownNodes) owner() string { return "" }

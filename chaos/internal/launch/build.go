@@ -132,7 +132,7 @@ func whyNoDocker(err error) string {
 	return "The lab cannot use Docker"
 }
 
-// probed is a backend with the answers that it has given already, so that the test does not repeat a probe of several seconds.
+// probed is a backend that remembers which faults it supports, so that the test doesn't repeat a probe of several seconds.
 type probed struct {
 	harness.Backend
 	control.Able

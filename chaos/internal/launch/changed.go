@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file plans a stored run again with another system, for the test of a fix.
+// This file plans a stored run again with another system, so that a replay can test a fix. It returns new plans, and changes none.
 
 // SameFolder reports whether both plans start the same variant of one folder, with the same programs.
 func (p *Plan) SameFolder(other *Plan) bool {

@@ -14,8 +14,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// clients puts around a system what executes its operations: a client program, or the requests of the field http. Without either,
-// the adapter does it. The value never changes.
+// clients decides what executes the operations of a system: the user's client program, the requests in the http or grpc field of x-raftlab,
+// or else the system's own adapter. The value never changes.
 type clients struct {
 	ClientSettings
 	program     program.Options // see Plan.ClientProgram
@@ -49,7 +49,8 @@ func (c clients) connect(system harness.System, dir *harness.RunDir,
 	}, nil
 }
 
-// around lets the program in --client, if any, execute the operations of the system.
+// around returns the system with its operations executed by the client program or the described requests. Without either, it returns the
+// system itself.
 func (c clients) around(system harness.System) (harness.System, error) {
 	if c.isDescribed {
 		return c.withDescription(system)
@@ -109,8 +110,8 @@ func (c clients) checkLeaderLog(hasStatus bool) error {
 	return nil
 }
 
-// withInferredLeader is for a client that declares no status. Without failover, nothing is inferred: the leader then decides which outage
-// is excused.
+// withInferredLeader wraps a client that reports no status, so that the lab infers the leader from logs or writes. It infers nothing for a
+// system without failover, because there a wrong guess would change which outages are tolerated.
 func (c clients) withInferredLeader(s inferred.Client) (_ harness.System, err error) {
 	if c.noFailover || c.LeaderLog == inferred.Off {
 		return s, c.checkLeaderLog(false)

@@ -183,7 +183,8 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	return nil
 }
 
-// filesAreSystem reports whether the files in --compose stand for --system. They do unless the flags describe a cluster in containers.
+// filesAreSystem reports whether the files in --compose name the system to test, as --system would. They do unless --client or --nodes
+// describes a cluster in containers.
 func (f *Flags) filesAreSystem() bool {
 	describesCluster := f.Client != "" || f.given("nodes")
 	onlyFiles := f.Compose != "" && f.Project == "" && !f.given("system")

@@ -17,8 +17,8 @@ import (
 	"raftlab/internal/text/suggest"
 )
 
-// composer makes the draft of a request: from --faults, a schedule file or a scenario. It changes only its own copy of
-// Request.Scenario, to the name of the run.
+// composer makes the draft of a schedule from --faults, a schedule file or a scenario. It changes only its own copy of Request.Scenario, to
+// the name of the run.
 type composer struct {
 	Request
 	seed        uint64
@@ -87,8 +87,8 @@ func (c *composer) forScenarios() scenarios.Cluster {
 	return scenarios.Cluster{Virtual: c.Virtual(), Plans: plans, Has: has}
 }
 
-// fromFaults draws the faults of --faults at random. If one has a name from the hunt of an application, which also says how long
-// it lasts, they come in turn instead.
+// fromFaults makes a schedule that draws the faults of --faults at random. If one is an entry of an application's hunt list, which also
+// fixes its duration, the faults come one after the other instead.
 func (c *composer) fromFaults() (_ *draft, err error) {
 	if err := Within("for", c.For, 5*time.Second, 24*time.Hour); err != nil {
 		return nil, err

@@ -13,9 +13,13 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// A run records where each setting came from. So the test of a fix can take x-raftlab as it is today, and keep the flags of the run.
+// This file tracks the origin of each setting: it is "declared" if it came from a field of x-raftlab, and "typed" if it came from the
+// command line. A run stores the origins in Settings.Declared and Settings.Typed. A later replay that tests a fix can then take the
+// declared settings from x-raftlab as it is today, and keep the typed ones. Only NoteTyped, AddToNodes and inferOrigins change the
+// settings.
 
-// nodeEnv is the only setting that a flag and a field share, so each of its variables has an origin, such as node-env:LOG.
+// nodeEnv names the setting with the nodes' environment variables. It is the only one in which the flag and the field are merged, so each
+// variable has an origin of its own, such as node-env:LOG.
 const nodeEnv = "node-env"
 
 func variableName(variable string) string {
@@ -37,7 +41,8 @@ func (s *Settings) NoteTyped(flag string) {
 	s.Declared = strings.Join(sets.Except(strings.Fields(s.Declared), []string{flag}), " ")
 }
 
-// AddToNodes gives further arguments and variables of the command line to the nodes of a stored run.
+// AddToNodes adds the values of --node-args and --node-env to the settings of a stored run. A new environment variable replaces an old one
+// with its name.
 func (s *Settings) AddToNodes(args, env string) {
 	if args != "" {
 		s.NodeArgs = strings.TrimSpace(s.NodeArgs + " " + args)
@@ -51,7 +56,8 @@ func (s *Settings) AddToNodes(args, env string) {
 	}
 }
 
-// origins returns Settings.Declared and Settings.Typed for the flags over the fields of a folder.
+// origins returns the values of Settings.Declared and Settings.Typed. `fields` are those of x-raftlab, which count only where no flag
+// overrides them.
 func (f Flags) origins(fields map[string]string) (declared, typed string) {
 	var ofFields, ofFlags []string
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -83,7 +89,8 @@ func findVariable(variables, like string) string {
 	return ""
 }
 
-// inferOrigins is for a stored run that knows only the origins of exits and harmless. It has stars only in the values of fields.
+// inferOrigins guesses the origins for a run of an older release, whose run.json has them only for exits and harmless. A value with a
+// masked secret must have come from x-raftlab. Any other value that differs from its default counts as typed.
 func (s *Settings) inferOrigins(options map[string]any) {
 	var declared, typed []string
 	flags := NewFlags()
@@ -108,10 +115,11 @@ func (s *Settings) inferOrigins(options map[string]any) {
 	s.Typed = strings.Join(typed, " ")
 }
 
-// situation lists the settings without which a schedule would not repeat a run, whatever x-raftlab says today.
+// situation lists the settings that a replay always keeps, even if x-raftlab has changed them, because the schedule would otherwise give
+// another run.
 var situation = []string{"backend", "seed", "workload", "stop-at"}
 
-// ownFlags returns the flags that repeat a run, without the settings that are the business of x-raftlab.
+// ownFlags returns the flags that repeat a run, without the settings that a replay takes from today's x-raftlab.
 func (in Invocation) ownFlags() map[string]string {
 	flags := in.RunFlags()
 	if in.folder == nil {
@@ -132,7 +140,7 @@ func (in Invocation) ownFlags() map[string]string {
 	return flags
 }
 
-// Redeclared returns a sentence for each field of x-raftlab that gives the plan another setting than the original had.
+// Redeclared describes how x-raftlab has changed since the original run, with one sentence for each setting that now differs.
 func (in Invocation) Redeclared(original Invocation) (sentences []string) {
 	before := original.flags(map[string]string{})
 	in.flags(map[string]string{}).Set.VisitAll(func(flag *pflag.Flag) {

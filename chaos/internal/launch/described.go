@@ -175,7 +175,8 @@ func (d describedStore) Dial(node string, endpoint func(context.Context) (string
 	return d.store.Dial(node, endpoint)
 }
 
-// describedClient stands where a client program would: around the system with its commands.
+// describedClient is a system whose operations are the requests in the http or grpc field. It wraps the system and its commands, as a
+// client program would.
 type describedClient struct {
 	harness.System
 	store *httpkv.System

@@ -18,15 +18,17 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.
+// This file merges x-raftlab with the command line. Each field is the default of the flag with its name, so a flag overrides it. A field
+// that can have no effect is refused.
 
 // huntFields lists the fields that a hunt takes as its own flags.
 var huntFields = []string{"faults", "for", "seed", "out", knownField}
 
-// knownField is the only field that is no flag of a run. It names a file from the folder of the project.
+// knownField is the name of the field with the file of known findings, relative to the project's directory. It is the only field that
+// `raftlab run` has no flag for.
 var knownField = xraftlab.Known.Name
 
-// over returns the flags that result if the user's flags override the fields of a folder.
+// over returns the merged flags: the fields of x-raftlab in `values`, overridden by the flags that the user has set. It changes `values`.
 func (f Flags) over(values map[string]string) (Flags, error) {
 	for _, name := range xraftlab.CommandOnly {
 		if _, set := values[name]; set {

@@ -27,8 +27,9 @@ import (
 // containerRestart is a first guess of swarm.Space.Restart. A hunt then measures it.
 const containerRestart = 2 * time.Second
 
-// Space returns the runs that a hunt can draw. `calm` is the result of a run of this plan without faults, or nil if none was executed; the
-// space then assumes three nodes and a known leader if the plan does not say. `only` is the value of --faults.
+// Space returns the set of runs from which a hunt draws: the cluster sizes, workloads and faults that fit this plan. `calm` is the result
+// of a run without faults. If it is nil, the space assumes three nodes and a known leader, unless the plan says otherwise. `only` is the
+// value of --faults.
 func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	if calm != nil && len(p.virtual.imaged) > 0 { // only the images show which services have volumes
 		if err := p.learnImages(); err != nil {
@@ -123,7 +124,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	return space, nil
 }
 
-// PromisesAvailability reports whether a long wait is a finding of a hunt.
+// PromisesAvailability reports whether the system guarantees availability, so that a stall is a finding of a hunt.
 func (p *Plan) PromisesAvailability() bool {
 	return !slices.Contains(p.notPromised, swarm.Availability)
 }

@@ -34,7 +34,8 @@ func (s *setup) agentImage(ctx context.Context, name string) (string, error) {
 	return s.imageOnce(ctx, "agent-image", func() (string, error) { return docker.AgentImage(ctx) })
 }
 
-// imageOnce lets all runs of a hunt use the image that the first one has built. Each renews it, because a hunt can last for days.
+// imageOnce builds an image in the first run of a hunt, and returns the same one to all later runs. Each marks it as recently used, because
+// a hunt can last for days, and unused images are removed.
 func (s *setup) imageOnce(ctx context.Context, role string, build func() (string, error)) (string, error) {
 	file, err := buildOnce(s.temp.Path(), role, func(path string) error {
 		image, err := build()

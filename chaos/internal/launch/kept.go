@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The test of a fix compares with the program that has failed, whose source is gone by then. So a failed run in virtual time keeps its Go
-// programs, and a hunt keeps them once for all its runs.
+// This file saves the binaries of a failed run in virtual time. A replay that tests a fix compares the new build with the one that failed,
+// whose source is gone by then. A hunt saves them once for all its runs.
 
 const keptDir = "programs"
 
@@ -52,7 +52,7 @@ func RestorePrograms(run, built string) (found bool, err error) {
 	return false, nil
 }
 
-// copyPrograms sets the modes, because an artifact of CI loses them.
+// copyPrograms copies the binaries in a directory, and makes them executable, because a CI artifact loses its file modes.
 func copyPrograms(from, to string) error {
 	entries, _ := os.ReadDir(from) // a client that is no Go package has only a hash
 	for _, entry := range entries {

@@ -75,7 +75,8 @@ func removeScratch(stdout io.Writer) error {
 	return err
 }
 
-// removeLeftovers comes before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
+// removeLeftovers cleans up after killed runs, before a new one starts. The later runs of a hunt in virtual time don't ask Docker again,
+// because they start no container.
 func (r *Request) removeLeftovers(ctx context.Context, stdout io.Writer) error {
 	if r.Virtual() && prepared() {
 		return removeScratch(stdout)

@@ -27,7 +27,10 @@
 //	sources       the files to send with a finding
 //
 // Only a Request, a userProject, virtualNodes, alternatives and a draft change after they are made, through methods with a pointer
-// receiver. What differs between the places where nodes run is a backend, one file each, which combines the parts for its place.
+// receiver. The Plan's own fields change during Resolve (plan.go, schedule.go) and during Build (build.go, and the backends). The parts
+// copy their settings in Resolve, so to change a setting, change the Request and resolve it again.
+//
+// A backend has all that differs between the places where nodes run. Each has one file, and combines the parts for its place.
 //
 // Settings are written to files, so they have stars in place of secrets (secrets.go).
 //
@@ -168,7 +171,7 @@ func (p *Plan) findSystem() (err error) {
 	return cmp.Or(err, p.checkApplication(p.Application()))
 }
 
-// findPrograms settles what the nodes run, and how the lab opens their system.
+// findPrograms sets the opener and the programs: how the lab talks to the system, and what its nodes run.
 func (p *Plan) findPrograms() error {
 	token, err := p.readToken()
 	if err != nil {

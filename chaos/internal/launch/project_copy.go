@@ -22,7 +22,8 @@ func (pr *userProject) planContainers(ctx context.Context) (err error) {
 	return err
 }
 
-// planCopy returns nil if only the command `prepare` can make the project readable. Build then checks again.
+// planCopy works out what the private copy contains, without starting it. It returns nil if the project can't be read before its `prepare`
+// command has run; Build then checks again.
 func (pr userProject) planCopy(ctx context.Context) (*projectcopy.Plan, error) {
 	if pr.unprepared {
 		if _, unreadable := readProject(pr.options()); unreadable != nil {

@@ -38,8 +38,9 @@ func isRaftdCluster(f *folder.Folder, profiles string) bool {
 	return len(fromClone) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), isNode)
 }
 
-// withoutRaftd is the backend of an application that the user has not declared. It refuses the raftd nodes that isRaftdCluster could not
-// see, because their image or its base had yet to be pulled. A dry run pulls nothing, so it cannot foresee this.
+// withoutRaftd wraps the backend of a project that is tested as an application only by default. It refuses the project after its start if
+// it turns out to have raftd nodes, whose data would go unchecked. isRaftdCluster misses those if their image or its base had yet to be
+// pulled. A dry run pulls nothing, so it cannot foresee this.
 type withoutRaftd struct {
 	harness.Backend
 	files string // the value of --compose

@@ -2,8 +2,11 @@ package launch
 
 import "raftlab/chaos/schedule"
 
-// LoadedSchedule returns the schedule with the load of this run. The field p.Schedule has the load of the schedule file, which flags can
-// override.
+// This file gives a plan its schedule: the composer drafts one, and the project and the backend drop or change the faults that don't fit
+// their nodes. It sets Plan.Schedule, Scenario, Unsupported and origin, and tells the project which faults are planned.
+
+// LoadedSchedule returns the schedule with the number of clients, the keys and the rate that this run really has. Plan.Schedule has those
+// of the schedule file, which flags can override.
 func (p *Plan) LoadedSchedule() schedule.Schedule {
 	s := p.Schedule
 	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader, ValueSize: p.ValueSize}
@@ -19,7 +22,7 @@ func (p *Plan) LoadedSchedule() schedule.Schedule {
 	return s
 }
 
-// makeSchedule sets the schedule, and checks that it fits the nodes.
+// makeSchedule sets the schedule. It returns an error if the schedule doesn't fit the nodes, or if a fault in --faults is not possible.
 func (p *Plan) makeSchedule(seed uint64) error {
 	c := composer{Request: p.Request, seed: seed, able: p.able, system: p.opener.open("", ""), notPromised: p.notPromised}
 	if p.Application() {

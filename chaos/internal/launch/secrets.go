@@ -11,8 +11,8 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// A flag or a field with free text can bring a secret into the settings, which a hunt and a run write to files. These files get stars.
-// The process that reads them takes a field from the folder again, and a flag from Request.Texts.
+// This file keeps secrets out of stored settings. A flag or a field with free text can contain one, so the files of runs and hunts get
+// stars in its place. The process that reads such a file restores a field from x-raftlab, and a flag from Request.Texts.
 
 // freeTexts returns the settings that can contain a secret, by the names of their flags.
 func (s *Settings) freeTexts() map[string]*string {
@@ -25,7 +25,7 @@ func (s *Settings) freeTexts() map[string]*string {
 // FreeTextFlags returns the names of the flags that can contain a secret.
 func FreeTextFlags() []string { return slices.Sorted(maps.Keys(new(Settings).freeTexts())) }
 
-// texts returns the value of Request.Texts with which a stored run of the plan gets its secrets back.
+// texts returns the unmasked settings that can contain a secret, as a value for Request.Texts.
 func (s *Settings) texts() map[string]string {
 	texts := map[string]string{}
 	for name, text := range s.freeTexts() {
@@ -43,7 +43,8 @@ func (s Settings) withoutSecrets() Settings {
 	return s
 }
 
-// SplitSecret divides the value of a flag into the part that replaces the stars in stored settings, and the rest.
+// SplitSecret divides the value that the user has given to a flag of a replay. `secret` is the part that fills in the stars of the stored
+// settings, and `rest` is new.
 func (s Settings) SplitSecret(flag, text string) (secret, rest string) {
 	if flag != nodeEnv {
 		if mask.Applied(*s.freeTexts()[flag]) && !s.isDeclared(flag) {

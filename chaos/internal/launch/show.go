@@ -101,7 +101,8 @@ func (p *Plan) Print(stdout io.Writer) {
 	fmt.Fprint(stdout, p.LoadedSchedule())
 }
 
-// Intent says what a run will do to the running cluster of the user. It is empty if the run has a system of its own.
+// Intent returns sentences that warn the user of what a run will do to a cluster that is already running. It is empty if the run starts its
+// own nodes.
 func (p *Plan) Intent() []string {
 	if p.Project == "" || p.Application() {
 		return nil

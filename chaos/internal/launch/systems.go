@@ -205,7 +205,8 @@ func findAdapter(name string) (adapter, error) {
 	return adapter{name: name, folder: f, open: open}, nil
 }
 
-// typedSystem returns what a user means by a value of --system: a project in the folder raftd wins over the store of the lab.
+// typedSystem resolves an ambiguous value of --system: if the working directory has a compose project in ./raftd, the name raftd means that
+// project, and not the built-in store.
 func typedSystem(name string) string {
 	if name != raftd.name {
 		return name

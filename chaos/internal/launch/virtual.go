@@ -229,7 +229,7 @@ func (b virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	return nil
 }
 
-// services is the system of a folder in virtual time.
+// services wraps the system of a compose project in virtual time, so that the lab reaches its ports through the simulated network.
 type services struct {
 	harness.System
 	harness.Connector

@@ -64,7 +64,7 @@ func (v *virtualNodes) loadImages(ctx context.Context, pr *userProject, temp str
 	return all, v.read(pr, all)
 }
 
-// learnImages is takeImages for a plan that is not built.
+// learnImages loads the images for a plan that won't be built, so that a hunt knows which disk faults are possible.
 func (p *Plan) learnImages() error {
 	temp, err := scratch.Make()
 	if err != nil {

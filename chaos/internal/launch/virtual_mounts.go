@@ -87,5 +87,5 @@ func copyUnreadable(ctx context.Context, image images.Image, folder projectcopy.
 	return nil
 }
 
-// copiesUserFiles is false for a volume that begins with the files of an image.
+// copiesUserFiles reports whether a mount is a volume that begins as a copy of the user's files, rather than of an image's.
 func copiesUserFiles(m machine.Mount) bool { return m.Kind == machine.Volume && m.Source == m.Name }

@@ -104,7 +104,8 @@ func (v *virtualNodes) nodeNames() (nodes []string) {
 	return nodes
 }
 
-// supervised reports whether the run needs a supervisor.
+// supervised reports whether the run has programs that aren't compiled for virtual time: images, or a client in another language. These run
+// under a supervisor that intercepts their system calls.
 func (v *virtualNodes) supervised() bool { return v.lab.HasImages() || v.hasForeignClient }
 
 // spawn starts the client program in the cluster that runs now.

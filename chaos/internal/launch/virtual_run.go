@@ -63,7 +63,8 @@ func (v *virtualNodes) withMachines(err error, commandLines []string) error {
 	return err
 }
 
-// brokenClient is the cause with which a client program ends its run. A halt would hide it.
+// brokenClient is the cause with which a client program that can't work ends its run. Unlike an interrupt, it must not halt the nodes,
+// because the halt would hide this error.
 type brokenClient struct{ error }
 
 func (b brokenClient) Unwrap() error { return b.error }

@@ -17,7 +17,8 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// watched is an application with the settings that say how the lab watches it. It changes only the systems that it is given.
+// watched is an application's compose project, with the settings that say how the lab watches it. It fills in the application.System of a
+// run, and changes nothing else.
 type watched struct {
 	WatchSettings
 	project userProject

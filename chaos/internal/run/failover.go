@@ -70,7 +70,7 @@ func mayHandOver(f fault.Record) bool {
 	return f.Fault.Params["signal"] == "TERM" || f.Fault.Kind.Type().Impact.Nodes == fault.Removed || f.Fault.Kind == fault.Replace
 }
 
-// measureFailover follows a fault at the leader, after which a node was elected at a time.
+// measureFailover measures the election that has followed a fault at the leader, and keeps it if it was a plain failover.
 func (c *takeover) measureFailover(f fault.Record, elected time.Duration) {
 	seen := c.observer.Observed()
 	gap := control.Interval{From: f.From, To: elected}
@@ -102,7 +102,8 @@ func leaderlessSince(seen monitoring.Observed, elected time.Duration) time.Durat
 	return elected
 }
 
-// measureChain takes the plain failover that a fault with a plan has measured for its own waits, unless the nodes may have spent it in a livelock.
+// measureChain keeps the failover time that a fault with a plan (package chain) has measured, unless the nodes may have spent that time in
+// a livelock.
 func (c *takeover) measureChain(f fault.Record) {
 	if f.Chain == nil || f.Chain.Election == 0 {
 		return

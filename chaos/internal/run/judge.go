@@ -95,8 +95,8 @@ func (r *Recorded) write(result verdict.Result, opened *record.Run) error {
 // drawnKeysMax limits the number of keys for which draw writes a page.
 const drawnKeysMax = 5
 
-// For each failing key, or else for one that passed, draw writes porcupine's page with the operations and the faults. If a page
-// cannot be written, the verdict stays the same.
+// draw writes porcupine's page, with the operations and the faults, for each failing key, or else for one that passed. If a page cannot be
+// written, the verdict stays the same.
 func (r *Recorded) draw(ctx context.Context, result *verdict.Result) {
 	failing := result.Linearizable.Failing()
 	var windows []linearizability.Window

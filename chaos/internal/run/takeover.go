@@ -37,7 +37,8 @@ type takeover struct {
 	recoveryHasHung atomic.Bool // a wait for ready nodes after a heal has timed out
 }
 
-// UntilBroken ends no schedule, because only the judge knows whether a cluster has failed: see package decision.
+// UntilBroken returns a context that no failure ends. For a cluster, package decision ends the schedule, because only the checks know
+// whether it has failed.
 func (*takeover) UntilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }

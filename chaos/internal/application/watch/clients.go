@@ -25,7 +25,7 @@ const IDVariable = "RAFTLAB_ID"
 // idsMax is the number of ids that a run has for its requests.
 const idsMax = 1e6
 
-// places is a cluster whose nodes are the services that have a load.
+// places is the cluster as package loadgen sees it: its nodes are the services beside which a load runs.
 type places struct {
 	harness.Cluster
 	nodes []harness.Node
@@ -33,7 +33,8 @@ type places struct {
 
 func (p places) Nodes() []harness.Node { return p.nodes }
 
-// driver is the harness.System and the generator that package loadgen needs.
+// driver adapts the user's load to package loadgen. It is both the harness.System, whose clients run commands, and the generator, which
+// says when the next one is due.
 type driver struct {
 	*application.System
 	workload *workload

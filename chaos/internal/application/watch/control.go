@@ -19,8 +19,9 @@ func (w *Watch) Age() application.Age {
 	return w.workload.age()
 }
 
-// Reach lets the copy become so old, and then runs the load and the invariants, as a recovery does. It returns the baseline with all that
-// the copy has shown, and its age at that moment. The baseline is nil if something doesn't work; Settle then says what.
+// Reach lets the control run until it has the given age, and then runs the load and the invariants, as a recovery does. It returns a
+// baseline with all that the control has shown, and its age at that moment. The baseline is nil if something doesn't work; Settle then says
+// what.
 func (w *Watch) Reach(ctx context.Context, age application.Age) (*application.Baseline, application.Age) {
 	hasFailed := func(c *container) bool {
 		isOverdue := c.symptom != "" && time.Since(c.troubleSince) > w.timeline.timeLimit && !w.fleet.isOutside(c)

@@ -13,7 +13,8 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file tells damage from other wrong data, so that a run can go on after it (fresh.go). It changes only the damages.
+// This file decides whether wrong data is only "damage": the loss or corruption of requests that were in flight during a fault. Damage
+// fails a check, but the run can go on and find other bugs (fresh.go). The file changes only the damages.
 //
 // A fault hits the requests from the last check of the data before it, until the load pauses for the check after it. Wrong data is only
 // damage if all of this holds:
@@ -83,14 +84,14 @@ type damage struct {
 	recovery int // its index
 }
 
-// noteRequest is called when a request of the steady load begins.
+// noteRequest remembers when a request of the steady load began, if no fault has begun yet.
 func (d *damages) noteRequest(id int64) {
 	if !d.timeline.hadFault() {
 		d.early = append(d.early, earlyRequest{id, time.Now()})
 	}
 }
 
-// setCheckpoint is called at the end of a recovery.
+// setCheckpoint notes the end of a recovery. Later faults can't have hit the requests before it.
 func (d *damages) setCheckpoint() {
 	d.checkedID = d.pausedID
 	d.checkedFaults = d.timeline.faults
@@ -177,7 +178,7 @@ func (d *damages) withoutRemembered(check, output string) string {
 	return strings.Join(lines, "\n")
 }
 
-// keep adds a damage, in one part for each trial to which its requests belong, and a last one for those of the steady load.
+// keep records a damage. It splits the output by request: into one part for each trial, and a last one for the steady load.
 func (d *damages) keep(whole damage, trials []steps.Trial) {
 	keepPart := func(trial int, concerns func(line string) bool) {
 		lines := sets.Filter(strings.Split(whole.Output, "\n"), concerns)

@@ -12,7 +12,7 @@ import (
 // This file decides how often the lab starts a process under a calm load. Requests, health checks and invariants are most of the cost of a
 // run. So they run when a verdict waits for them, and less and less often while the lab only waits. Nothing here changes any state.
 
-// restEvery is the time between two checks while the lab only waits for late failures.
+// restEvery is the time between two runs of a health check or an invariant while the lab only waits for late failures.
 const restEvery = 10 * time.Second
 
 // overtimeEvery is the time between two requests or health checks in an overtime, which lasts minutes and changes no verdict.

@@ -80,7 +80,7 @@ func (f fleet) containersOf(command application.Command) ([]*container, error) {
 	return found, nil
 }
 
-// isOutside reports whether a container only stands for the service of another company.
+// isOutside reports whether a container is a mock of a third-party service, which the lab doesn't check.
 func (f fleet) isOutside(c *container) bool { return slices.Contains(f.outside, c.service) }
 
 func (f fleet) hostsLoad(c *container) bool { return slices.Contains(f.loadServices, c.service) }

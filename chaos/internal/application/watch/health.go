@@ -30,7 +30,8 @@ type healthResult struct {
 	took        time.Duration
 }
 
-// passes is false for a check that has failed, or that seems late.
+// passes reports whether a run of the health check has succeeded in time. The fastest run so far stands for the overhead of the Docker
+// daemon.
 func (h *health) passes(r healthResult, state containers.State) bool {
 	seemsLate := !h.passed.IsZero() && r.took > h.fastest+state.HealthTimeout
 	return r.failure.symptom == "" && !seemsLate
@@ -75,6 +76,7 @@ func (h *health) missing(m moment) string {
 // checkEvery is longer than a poll, because a health check starts a process in the container.
 const checkEvery = 2 * time.Second
 
+// hasHealthCheck reports whether the container has a health check that counts. One that has failed from the start doesn't.
 func (c *container) hasHealthCheck() bool {
 	return c.state.HealthCheck != nil && c.health.useless == ""
 }

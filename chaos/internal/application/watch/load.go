@@ -177,8 +177,8 @@ func loadDetail(problem string) string {
 	return "fails with " + problem
 }
 
-// grace is the time that a load gets beyond the deadline: an execution that hangs gets twice its usual time, and then the next one runs.
-// Each of several requests must also get its turn.
+// grace is the time that a load gets beyond the deadline. An execution that hangs gets twice its usual time, and so does the next one. With
+// several requests, each must also get its turn.
 func (l *load) grace() time.Duration { return 4*l.longest + 2*l.round }
 
 var errAbandoned = errors.New("inconclusive: the lab killed the command because it did not finish")

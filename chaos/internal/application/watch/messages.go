@@ -131,8 +131,8 @@ func (c *container) noteWaiting(waiting []tap.Waiting, f fleet, now time.Time) {
 	}
 }
 
-// assumeAsked counts all asks to a server as sent. It's for a connection that the listener can no longer decode: the lab blames only
-// what it saw.
+// assumeAsked counts all asks to a server as sent, after the listener has lost track of a connection to it. The lab must not report a
+// request as missing that it couldn't have seen.
 func (c *container) assumeAsked(server string, now time.Time) {
 	for _, ask := range c.usual.Asks {
 		if ask.Server == server {

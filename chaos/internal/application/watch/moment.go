@@ -8,7 +8,7 @@ import (
 
 // This file has what the checks of a container are given, and what they return. It changes no state.
 
-// wait describes one wait for a recovery.
+// wait describes one wait for a recovery: when it began, and by when all must work. In this package, a variable named `a` is a wait.
 type wait struct {
 	fault    int       // whose heal began it; 0 at the end of the run
 	since    time.Time // all should work from now on
@@ -23,7 +23,7 @@ type wait struct {
 
 func (a wait) isQuiet() bool { return !a.quiet.IsZero() }
 
-// decisive returns the time from which a health check can end a quiet wait.
+// decisive returns the time from which a passed health check counts towards the end of a quiet wait.
 func (a wait) decisive() time.Time { return later(a.quiet.Add(steady), a.until) }
 
 // moment is all that a check of a container may know beside its own observations. A check is a function of these two, and doesn't read
@@ -37,7 +37,8 @@ type moment struct {
 	lastTrial time.Time // when the last trial of a batch began; zero without a batch
 }
 
-// condition is how far a container has recovered, by one of its signs or by all.
+// condition is the result of checking one sign of a container, such as its log or its connections, or of checking all: whether it is back
+// to normal, and if not, whether that is overdue.
 type condition struct {
 	since   time.Time // the sign has been as usual since then
 	missing string    // what the lab still waits for; empty if it has recovered

@@ -26,8 +26,8 @@ var mayRecover = []application.Symptom{
 	application.Disconnected, application.Stalls, application.LoadFails,
 }
 
-// overdue returns the troubles that one overtime can watch. Those that were found under the load need it, and the others need its pause.
-// One that follows from another needs no watch of its own.
+// overdue returns the troubles that the overtime watches, and whether the load must run meanwhile. Troubles that were found under the load
+// need it, and the others need its pause. One that follows from another is left out.
 func (r recovery) overdue(links []application.Link) (all []*trouble, underLoad bool) {
 	watched := r.troubles
 	ofLoad := func(t trouble) bool { return t.Symptom == application.LoadFails } // fresh requests may fail after a quiet wait

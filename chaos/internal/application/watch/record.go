@@ -45,7 +45,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		}
 	}
 
-	if w.timeline.warm { // an earlier crash has failed the start
+	if w.timeline.warm { // a run that ends before its warm-up is over has no recovery to fail
 		w.findings.setCrashes(crashes, w.timeline.healed)
 	}
 

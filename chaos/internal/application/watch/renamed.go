@@ -21,7 +21,7 @@ func (f fleet) isReplaced(c *container, ask application.Ask, since time.Time) bo
 	})
 }
 
-// spare returns how many replacements a container has for an ask, beside those that it needs for its own other asks.
+// spare returns how many new requests of a container could replace an ask, after subtracting those that replace its other lost asks.
 func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (count int) {
 	for e, m := range c.messages {
 		isCurrent := !m.asked.last.Before(since) && !(ask.ForWork && ask.Shape == 0 && m.idleAt.IsZero())

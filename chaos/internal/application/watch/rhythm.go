@@ -2,7 +2,8 @@ package watch
 
 import "time"
 
-// rhythm describes when something has happened, such as a line in a log or the use of a connection. This file changes nothing else.
+// rhythm summarizes the times of a recurring event, such as a line in a log or the use of a connection, to tell whether it is periodic.
+// This file changes nothing else.
 type rhythm struct {
 	first, last time.Time
 	gap         time.Duration // the longest one

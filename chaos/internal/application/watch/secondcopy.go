@@ -19,7 +19,7 @@ import (
 // trialLog, ends the run in the findings if the stop fails requests, and runs its races as trials of the stepper. A container that the lab
 // adds runs only during the fault, so it isn't polled, and the baseline still applies to the recovery.
 
-// secondCopy is the fault in progress.
+// secondCopy is the state of one fault second-copy.
 type secondCopy struct {
 	steps.SecondCopy
 	stepper  *stepper

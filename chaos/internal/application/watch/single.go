@@ -9,10 +9,10 @@ import (
 	"raftlab/chaos/internal/application"
 )
 
-// This file gives package tap its access to the application. It draws request ids, and marks the containers that a trial hits. Its exported
-// methods acquire the lock, and tap.Application documents them.
+// This file lets package tap use the application while it injects a fault at a step. The steady load is paused then, and tap sends single
+// requests instead. The file draws request ids, and marks the containers that a trial hits. Its exported methods acquire the lock.
 
-// singleRequests implements tap.Application.
+// singleRequests runs one command of the load at a time, and answers questions about the containers. It implements tap.Application.
 type singleRequests struct {
 	*environment
 	timeline *timeline
@@ -28,12 +28,14 @@ func (s singleRequests) close() {
 	}
 }
 
+// NewID returns a request id that the run hasn't used.
 func (s singleRequests) NewID() int64 {
 	s.lock()
 	defer s.unlock()
 	return s.workload.ids.next()
 }
 
+// Request runs the load's command with this name once. It returns how the command failed, or an empty string.
 func (s singleRequests) Request(ctx context.Context, name string, id int64) string {
 	for _, l := range s.workload.loads {
 		i := slices.IndexFunc(l.commands, func(c application.Command) bool { return c.Request == name })
@@ -62,6 +64,7 @@ func (s singleRequests) clientOf(l *load) *client {
 	return &client{workload: s.workload, load: l}
 }
 
+// ContainerOf returns the first container of a service that isn't a job.
 func (s singleRequests) ContainerOf(service string) (name string, runs bool) {
 	s.lock()
 	defer s.unlock()
@@ -73,12 +76,15 @@ func (s singleRequests) ContainerOf(service string) (name string, runs bool) {
 	return c.name, true
 }
 
+// Hit marks the targets of a trial, and whether it stops their processes.
 func (s singleRequests) Hit(containers []string, stops bool) {
 	s.lock()
 	defer s.unlock()
 	s.fleet.hit(containers, stops)
 }
 
+// AwaitWork waits until a restarted container shows no symptom, and polls its queues again. It gives up after half the time limit of a
+// recovery.
 func (s singleRequests) AwaitWork(ctx context.Context, name string) {
 	started := time.Now()
 	s.until(ctx, func() bool {
@@ -91,6 +97,7 @@ func (s singleRequests) AwaitWork(ctx context.Context, name string) {
 	})
 }
 
+// HasDropped reports whether a container has closed the connection from one of its ports, according to a poll that began after `since`.
 func (s singleRequests) HasDropped(name string, clientPort int, since time.Time) bool {
 	s.lock()
 	defer s.unlock()

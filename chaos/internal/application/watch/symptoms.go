@@ -39,7 +39,7 @@ func (c *container) checkSymptom(m moment) condition {
 	return found
 }
 
-// stay returns for how long a container must work until it would have shown a failure.
+// stay returns how long a container must keep working before it counts as recovered: long enough that a failure would have shown.
 func (c *container) stay(m moment) time.Duration {
 	if !m.isQuiet() && m.onDemand() { // the wait without the load follows
 		return 0

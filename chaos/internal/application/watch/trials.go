@@ -36,7 +36,8 @@ func (l *trialLog) lastBegan() time.Time {
 	return l.unchecked[len(l.unchecked)-2]
 }
 
-// endBatch follows a recovery. It marks the trials after which a later one has made a container restart.
+// endBatch closes a batch after its recovery. It marks each trial after which a later one has made a container restart, because the restart
+// may have hidden its effect.
 func (l *trialLog) endBatch(f fleet) {
 	batch := l.batch()
 	for i := range max(0, len(batch)-1) {

@@ -38,7 +38,7 @@ func (r *repetitions) explain(output string) (steps.Trial, bool) {
 	return steps.Trial{}, false
 }
 
-// twice is the fault in progress.
+// twice is the state of one fault `twice`, which sends a request a second time.
 type twice struct {
 	*environment
 	invariants *invariantChecker

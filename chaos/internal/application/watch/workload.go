@@ -185,8 +185,8 @@ func (wl *workload) checkAll(a wait) (works bool, all []trouble) {
 	return works, all
 }
 
-// stillFails reports whether a trouble may be called lasting. That is false for a request that succeeds, although its load as a whole
-// doesn't count as working yet.
+// stillFails reports whether a trouble still applies at the end of the overtime. That of a load doesn't if its own request succeeds again,
+// even if the load as a whole isn't working yet.
 func (wl *workload) stillFails(t trouble, a wait) bool {
 	return t.Symptom != application.LoadFails || slices.Contains(wl.loadOf(t.Service).failingChecks(a), t.Check())
 }

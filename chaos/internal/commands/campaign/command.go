@@ -144,7 +144,7 @@ func (c *options) do(stdout, progress io.Writer) error {
 	return several.Conclude(ctx, stdout, c.inPods(ctx, requests))
 }
 
-// arguments implements campaign.Campaign.Arguments.
+// arguments returns the command line of one part. It implements Campaign.Arguments.
 func (c *options) arguments(only []int, part, result string) []string {
 	words := []string{"campaign", "sim", "--seeds", fmt.Sprint(c.Runs)}
 	if len(c.scenarios) > 0 {

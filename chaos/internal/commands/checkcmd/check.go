@@ -143,7 +143,7 @@ func (f *checkFlags) add(c *cobra.Command) {
 	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "time limit for the search")
 }
 
-// memoryBytes returns 0 without --memory.
+// memoryBytes returns the value of --memory in bytes, or 0 without that flag.
 func (f *checkFlags) memoryBytes() (int64, error) {
 	if f.memory == "" {
 		return 0, nil

@@ -70,7 +70,8 @@ If the history is truncated or has changed since the run, export still prints it
 	return c
 }
 
-// exported returns the run, or writes the whole history of another tool in the words of its file.
+// exported reads the history to export. A whole history of another tool needs no translation, so exported prints it at once, and sets
+// `written`.
 func exported(args []string, key string, o judge.Options, stdout io.Writer) (run report.Run, written bool, err error) {
 	if len(args) == 0 || !foreign(args) {
 		if o.Map != "" {

@@ -193,7 +193,8 @@ func replaceable(path string) bool {
 	return err == nil && strings.EqualFold(string(start), "<!doctype html")
 }
 
-// judgedForDrawing returns an empty history for the transactions of another tool, whose drawings come from the result.
+// judgedForDrawing reads and checks a history, and returns its operations for the page. Another tool's transactions give no operations,
+// because they are drawn from the result.
 func judgedForDrawing(ctx context.Context, paths []string, o judge.Options) (h linearizability.History, r judge.Result, err error) {
 	recorded, err := o.Read(paths...)
 	if err == nil {

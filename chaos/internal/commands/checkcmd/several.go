@@ -89,7 +89,7 @@ func isSummary(path string) bool {
 	return !isWhole(path) && (isTable || name[0] == '.' || slices.Contains([]string{".html", ".xml", ".md", ".yml"}, filepath.Ext(name)))
 }
 
-// exitsBySeverity has the exit code that counts most at its end.
+// exitsBySeverity orders the exit codes from the best to the worst.
 var exitsBySeverity = []int{verdict.ExitPass, verdict.ExitUnknown, verdict.ExitEnvironment, verdict.ExitUsage, verdict.ExitFail}
 
 // checkEach gives each path its own verdict, and exits with the worst.
@@ -136,8 +136,8 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 	return worst
 }
 
-// judgedAmongOthers returns UNKNOWN for a path that cannot be judged. A hunt keeps its verdict, because most of its runs are deleted.
-// So does the simulator.
+// judgedAmongOthers returns the verdict of one of several paths, which is UNKNOWN if it cannot be checked. A hunt keeps its saved verdict,
+// because most of its runs are deleted. So does the simulator.
 func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (result judgement, end exit.Status) {
 	simulated, isSimulated := batch.SavedSimulation(path)
 	err := saved.RefuseHunt(path)

@@ -102,7 +102,7 @@ func engine(ctx context.Context, found docker.Description, name string) []Findin
 			"run modprobe fuse on the Docker host; the daemon must grant /dev/fuse and SYS_ADMIN to containers"))
 }
 
-// findImage builds the image of raftd, as a run does.
+// findImage returns the name and the description of the nodes' image. It builds that of raftd, as a run does.
 func findImage(ctx context.Context, name string) (_ string, image docker.Image, err error) {
 	if name == launch.NodeImage {
 		name, err = docker.RaftdImage(ctx, ".")

@@ -28,7 +28,7 @@ const (
 	rowFile      = "row.json"
 )
 
-// endedRow is what the parent cannot read from the directory of the run.
+// endedRow is what a child reports to its parent beside the run directory: where that is, the recovery time, and any error.
 type endedRow struct {
 	Dir        string
 	FirstWrite time.Duration

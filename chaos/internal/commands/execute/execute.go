@@ -32,8 +32,8 @@ import (
 	"raftlab/harness"
 )
 
-// Run builds and runs one test, prints the result and writes the report. If the cluster does not start, execute returns an error.
-// Each function in `changes` may change the test before it starts.
+// Run builds and runs one test, prints the result and writes the report. It returns an error if the cluster doesn't start. Each function in
+// `changes` may change the test before it starts.
 func Run(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	changes ...func(*chaos.Test) error) (result chaos.Result, err error) {
 	if p.AsJob() {
@@ -115,7 +115,7 @@ func hasBrokenOff(c chaos.Check) bool {
 	return c.Name == checklist.Run && c.Verdict == chaos.Environment
 }
 
-// howToTryOrdinary returns the command, or why raftlab would refuse it.
+// howToTryOrdinary returns the command that repeats a run from virtual time with ordinary builds, or why raftlab would refuse that.
 func howToTryOrdinary(p *launch.Plan, dir string) string {
 	if _, err := p.Settings.Ordinary(); err != nil {
 		return humanize.OneLine(err)

@@ -13,7 +13,8 @@ func ReplayOf(dir string) string {
 	return ownname.Command() + " replay " + humanize.Quoted(dir)
 }
 
-// FixedSystem returns the value of --system that tests a fix which the user has made in place.
+// FixedSystem returns the value of --system that tests a fix which the user has made in place. For a variant of the working directory, it
+// returns the short form that users type, such as .:sync.
 func FixedSystem(p *launch.Plan) string { return strings.Replace(p.System, "./.:", ".:", 1) }
 
 // fixCommand returns the command that tests a fix with the faults of a failed run. If the run has not kept its binaries, there is no

@@ -19,7 +19,8 @@ import (
 	"raftlab/chaos/internal/page/parcel"
 )
 
-// keepFailure adds to a failed run what its fix and its report to others need.
+// keepFailure saves the binaries of a failed run, so that a fix can be compared with them. For a compose project, it also writes the
+// directory `finding`, which the user can attach to a bug report.
 func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result chaos.Result) {
 	err := p.KeepPrograms(result.Dir)
 	if err != nil {
@@ -41,7 +42,8 @@ func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result c
 	fmt.Fprintln(stdout, "send    "+dir+"    # for a bug report")
 }
 
-// Packer reads the files of a folder's project, and returns hunt.Hunt.Pack.
+// Packer returns a function that writes a finding into a directory, with all that another user needs to reproduce it. It reads the files of
+// the project only once.
 func Packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Finding, string) error {
 	sources, unread := p.Sources(ctx, out)
 	return func(f *summary.Finding, dir string) error {

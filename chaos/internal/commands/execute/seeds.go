@@ -18,11 +18,15 @@ import (
 	"raftlab/internal/sets"
 )
 
-// triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.
+// triesPerSeed limits the tries for each seed that must pass. A try doesn't count unless its faults bring about the situation of the
+// original failure.
 const triesPerSeed = 4
 
-// Seeds is Run, but tries the saved schedule of a finding with several seeds, because almost any edit of the store gives
-// another run of one seed. It prints a whole run only if that ends the tries.
+// Seeds is like Run, but treats the saved schedule of a finding as a regression test. Almost any edit of the store changes what a seed
+// does, so one PASS would prove little. Seeds therefore tries new seeds until as many have passed as the schedule's `seeds` line requires.
+// A try counts only if it meets the schedule's `needs` lines, which describe the situation in which the bug showed.
+//
+// Each try gets one line of output. Only one in which the system doesn't pass is printed in full, and it ends the test.
 func Seeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.Result, error) {
 	wanted := p.Schedule.Seeds
 	if wanted == 0 || p.Asked.Seed != "" {
@@ -73,7 +77,7 @@ func Seeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.Result,
 	return shown, nil
 }
 
-// guard counts the tries of a saved schedule, which run one at a time.
+// guard is the state of such a regression test. Its tries run one at a time.
 type guard struct {
 	stdout io.Writer
 	needs  []schedule.Need
@@ -86,12 +90,14 @@ type guard struct {
 	broken *batch.Row   // the try that the system has not passed
 }
 
+// execute runs one try, and keeps its output.
 func (g *guard) execute(ctx context.Context, row *batch.Row) (err error) {
 	g.said.Reset()
 	row.Result, err = Run(ctx, &g.said, row.Plan)
 	return err
 }
 
+// enough counts a finished try, and reports whether the test is over.
 func (g *guard) enough(row batch.Row) bool {
 	systemPassed := row.Verdict == chaos.Pass || swarm.Partly(row.Result)
 	if row.Err != nil || !systemPassed {

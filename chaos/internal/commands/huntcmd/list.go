@@ -55,8 +55,9 @@ func (h *options) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	return nil
 }
 
-// toleratesFailures reports whether the run of a cluster can fail a check without a finding: by a known one, or by a stall that the store
-// does not exclude. Such a run must not end early, because a new violation or a store that never recovers would not show.
+// toleratesFailures reports whether a run of a cluster can fail a check without giving a new finding: through a known finding, or a stall
+// in a store that doesn't guarantee availability. Such a run must not end at its first failure, because a new violation or a store that
+// never recovers would not show.
 func (h *options) toleratesFailures(p *launch.Plan) bool {
 	return !p.Application() && (len(h.Known) > 0 || !p.PromisesAvailability())
 }

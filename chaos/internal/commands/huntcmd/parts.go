@@ -69,7 +69,7 @@ func (h *options) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan)
 	return summary.Join(sum, packed, h.Dir, h.command)
 }
 
-// partArguments implements campaign.Campaign.Arguments.
+// partArguments returns the command line of one pod. It implements campaign.Campaign.Arguments.
 func (h *options) partArguments(only []int, part, result string) []string {
 	words := []string{"hunt", "--seed", fmt.Sprint(h.Seed), "--part", part, "--result", result, "--until", fmt.Sprint(h.Deadline.Unix()),
 		fmt.Sprintf("--until-fail=%t", h.UntilFail), "--parallel", fmt.Sprint(h.Parallel)}

@@ -16,7 +16,7 @@ import (
 	"raftlab/internal/compose/folder"
 )
 
-// ownComposeFile is for a folder whose compose file starts something else, such as a dashboard.
+// ownComposeFile is the name of the file that init writes if the directory's compose file starts something else, such as a dashboard.
 const ownComposeFile = "raftlab.compose.yml"
 
 // newProjectOf is projectOf for --command. It returns a folder without a compose file, or the path of a file that does not exist.

@@ -25,13 +25,14 @@ import (
 	"raftlab/internal/host/scratch"
 )
 
-// inference is what init learns about a store without a status.
+// inference is what init learns about the leader of a store whose client reports no status. The lab infers that leader from the logs, or
+// from which node accepts writes.
 type inference struct {
 	pattern *regexp.Regexp // nil unless the logs show the leader
 	adopted bool           // the nodes are those of the user's running project
 }
 
-// watch changes a test so that it fills in the inference.
+// watch changes a test so that it fills in the inference when it has found the leader.
 func (i *inference) watch(t *chaos.Test) error {
 	if finder, infers := t.System.(inferred.Finder); infers {
 		finder.Found = func(c harness.Cluster, pattern *regexp.Regexp) {
@@ -43,10 +44,11 @@ func (i *inference) watch(t *chaos.Test) error {
 	return nil
 }
 
-// onePartition lasts longer if the store needs more time to serve clients again.
+// onePartition is the schedule that tests an inference. The run extends it if the store needs more time to serve clients again.
 const onePartition = "at 1s partition leader for 5s\nend 7s\n"
 
-// propose isolates the inferred leader. If another node takes over, the section gets the pattern and the time, so that later runs know both.
+// propose tests an inference by isolating the leader once. If another node takes over, it adds the fields leader-log and election to
+// x-raftlab, so that later runs know the log line and the time of a failover.
 func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.Flags) error {
 	if i.adopted {
 		fmt.Fprintln(stdout, "note    init never injects faults into your running project; to measure a failover, remove project from x-raftlab and run init again")

@@ -43,7 +43,8 @@ func findProtos(dir string, node starter.Service) (found protoFiles) {
 	return found
 }
 
-// protoDepth is enough for src/main/proto and a package below it. The directory of a project can contain much data.
+// protoDepth is how many directories deep init looks for .proto files. It is enough for src/main/proto and a package below it, and spares a
+// project's data.
 const protoDepth = 8
 
 // foreignDirs have the files of others, or copies that a build has made.
@@ -65,7 +66,7 @@ func protosBelow(root string) (paths []string) {
 	return paths
 }
 
-// readProtos leaves out a file without a service, and a second copy of one.
+// readProtos parses .proto files. It leaves out a file without a service, and a second copy of one.
 func readProtos(dir string, paths []string) (found protoFiles) {
 	var all grpc.Schema
 	for _, path := range paths {

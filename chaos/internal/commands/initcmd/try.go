@@ -20,7 +20,7 @@ import (
 	"raftlab/internal/virtual/overlay"
 )
 
-// correctionsMax is above what the survey and the trial need, which is one correction each.
+// correctionsMax limits how often init corrects x-raftlab and starts the project again. The survey and the trial need one correction each.
 const correctionsMax = 4
 
 // tryFolder checks the section against the running project, tests the client, and runs the scenario no-faults. `named` means that the

@@ -246,7 +246,8 @@ func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 	return tables, nil
 }
 
-// suggestionsFor leaves only variants, such as redis:safe, as suggestions for a name with a colon: mute is no help for mute:z.
+// suggestionsFor returns the known names that may be suggested for an unknown one. A name with a colon gets only variants, such as
+// redis:safe, because mute is no help for mute:z.
 func suggestionsFor(name string, known []string) []string {
 	return sets.Filter(known, func(other string) bool { return strings.Contains(other, ":") || !strings.Contains(name, ":") })
 }

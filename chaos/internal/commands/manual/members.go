@@ -43,7 +43,7 @@ func (b *Project) Add(ctx context.Context) error {
 	return err
 }
 
-// awaitVoter relies on raftd, which is ready only as a voter, and exits if it finds no cluster.
+// awaitVoter waits until a new node is a voter. raftd is ready only as a voter, and exits if it finds no cluster.
 func (b *Project) awaitVoter(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()

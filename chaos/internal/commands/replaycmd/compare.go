@@ -150,7 +150,7 @@ func compareWith(ctx context.Context, t several.Tries, original, other *launch.P
 
 func huntsFurther() string { return "use " + ownname.Command() + " hunt for a wider search" }
 
-// concluded leaves out a try that an interrupt has ended before it failed.
+// concluded returns the tries that have a result: all but those that an interrupt has ended before they failed.
 func concluded(table batch.Table) batch.Table {
 	return slices.DeleteFunc(table, func(row batch.Row) bool { return row.Interrupted && row.Verdict != chaos.Fail })
 }

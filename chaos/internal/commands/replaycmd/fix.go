@@ -56,7 +56,7 @@ type fixTest struct {
 	lastPassed string   // the directory of a try, which the next one replaces
 }
 
-// originalTry is a situation with its nth further seed.
+// originalTry identifies one try of the original system: the failed run that it repeats, and the number of its new seed.
 type originalTry struct {
 	run string
 	n   int
@@ -67,7 +67,7 @@ func testsFix(f saved.Run) bool {
 	return len(f.Failure) > 0 && f.Result.Application == nil && f.StopTime == 0
 }
 
-// withTests calls `do` with the tests of the run.
+// withTests reads the test of each finding and the runs that these repeat, and calls `do` with the tests.
 func (x *fixTest) withTests(do func([]retest.Test) error) error {
 	tests, err := retest.Read(x.run.Dir, x.run.Failure)
 	if err != nil {
@@ -146,7 +146,8 @@ func (x *fixTest) change(p *launch.Plan) (*launch.Plan, error) {
 	return p.With(x.changes)
 }
 
-// tryChanged begins with the changed system, so that a failure is known early.
+// tryChanged tries the changed system until the finding recurs, or enough tries have passed. It measures the original system only after the
+// first try, so that a fix which doesn't work is known early.
 func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal bool) error {
 	measures := hasOriginal && test.NextBefore() != nil
 	if !measures {
@@ -231,7 +232,7 @@ func (x *fixTest) tryShifts(ctx context.Context, test *retest.Test) (err error) 
 // shiftedFile has the last schedule of a shift, for the command in the report of its run.
 const shiftedFile = "swept.txt"
 
-// shiftedRun has the events of a schedule with another number.
+// shiftedRun is a schedule whose fault hits another call of a node than in the failed run: see tryShifts.
 type shiftedRun struct {
 	nth    int
 	events []schedule.Event
@@ -320,7 +321,8 @@ const (
 	newVersion systemVersion = "now"
 )
 
-// try executes a situation with its nth further seed. In real time, the timing differs anyway.
+// try repeats a failed run on one of the two systems. In virtual time, it uses the nth new seed; in real time, the timing differs anyway.
+// If `other` is not nil, its events replace those of the run.
 func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion, other *shiftedRun) (result chaos.Result, _ error) {
 	p, err := x.runs[s.Run].Plan(x.out)
 	if err == nil && v == newVersion {

@@ -168,7 +168,7 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	return withSharedBuilds(ctx, stdout, requests, f)
 }
 
-// whyNoVirtualTime is nil if this machine can run raftd in virtual time. A raftlab that carries this raftd needs no Go for it.
+// whyNoVirtualTime returns why this machine can't run raftd in virtual time, or nil. A raftlab that embeds this raftd needs no Go for it.
 func whyNoVirtualTime() error {
 	if carried.Version() != "" {
 		return overlay.Supported()

@@ -52,7 +52,7 @@ func readHunt(root *os.Root) (summary.Summary, error) {
 	return summary.Parse(data)
 }
 
-// oldHunt shows the page of a hunt that has written none, as those of 5f4722a8.
+// oldHunt renders the page of a hunt from its summary. Early releases stored no page.
 func oldHunt(w http.ResponseWriter, root *os.Root) {
 	var page []byte
 	hunted, err := readHunt(root)

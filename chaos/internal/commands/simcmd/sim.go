@@ -369,7 +369,8 @@ func (t *simTotals) judgeMarks(o *options, stdout io.Writer) error {
 	return nil
 }
 
-// printPass is silent in a raftlab with a planted bug. The raftlab that has started it decides whether the bug has run.
+// printPass prints the verdict PASS, except in a raftlab with a planted bug. There the parent process prints it, after checking that the
+// bug has run.
 func (o *options) printPass(stdout io.Writer) {
 	switch {
 	case os.Getenv(simCommandVariable) != "":

@@ -43,14 +43,14 @@ func (a *agenda) atStartOf(step Step, do func()) {
 	a.at(a.began+step.Begins, do)
 }
 
-// atEndOf does nothing for a step without a duration.
+// atEndOf enters the end of a step. A step without a duration has none.
 func (a *agenda) atEndOf(step Step, do func()) {
 	if step.Lasts > 0 {
 		a.at(a.endOf(step), do)
 	}
 }
 
-// endOf returns the end of the storm for a step without a duration.
+// endOf returns when a step ends. One without a duration lasts until the end of the storm.
 func (a *agenda) endOf(step Step) time.Duration {
 	if step.Lasts == 0 {
 		return a.end

@@ -32,7 +32,7 @@ func (c *campaigns) see(now statuses) {
 	}
 }
 
-// tell precedes the delivery of messages, each of which may carry its sender's term.
+// tell notes the terms that messages may bring to their receivers. Call it before they are delivered.
 func (c *campaigns) tell(messages []message) {
 	for _, m := range messages {
 		c.told[m.To] = max(c.told[m.To], c.seen[m.From].Term)

@@ -51,7 +51,7 @@ func (b batch) ended() bool {
 
 func (b batch) anySucceeded() bool { return slices.ContainsFunc(b, succeeded) }
 
-// sent is false if the workload had no operation for any of the errands.
+// sent reports whether a client has sent an operation for any of the errands. The workload may have had none that fits.
 func (b batch) sent() bool {
 	return slices.ContainsFunc(b, func(e *errand) bool { return !e.Ended() || e.Result.Load().Kind != "" })
 }

@@ -166,8 +166,8 @@ func (e *election) noteRival(messages []message) bool {
 	return false
 }
 
-// holdVotes keeps the votes from a candidate, and returns the messages that may pass. When each voter has replied, the replies become late,
-// and the candidate takes the leader's place in the reign.
+// holdVotes executes the word vote: it keeps the votes from reaching a candidate, and returns the messages that may pass. Once each voter
+// has replied, the replies become late messages, and the candidate takes the leader's place in the reign.
 func (e *election) holdVotes(ctx context.Context, candidate string, messages []message) []message {
 	seen := e.campaigns.seen
 	silent := without(e.Majority, candidate)
@@ -187,7 +187,8 @@ func (e *election) holdVotes(ctx context.Context, candidate string, messages []m
 	return nil
 }
 
-// runUndisturbed gives a slow election all that it may need: open links, and clients. If it still fails, the chain stops.
+// runUndisturbed is the last attempt at an election that hasn't ended in time. It opens the links within the majority, and lets clients
+// write. If there is still no leader, the chain stops.
 func (e *election) runUndisturbed(ctx context.Context) {
 	j := e.journal
 	e.delayed = true

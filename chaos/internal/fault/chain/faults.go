@@ -33,7 +33,7 @@ func (f *faults) order(ctx context.Context, o Order) []*Injection {
 	return begun
 }
 
-// prepare precedes each injection, and completes its order.
+// prepare completes an order with the round, the members and the leader. Call it before each injection.
 func (f *faults) prepare(o Order) Order {
 	if !slices.ContainsFunc(f.inForce, cutsLinks) { // any type of fault may be the first to cut one
 		f.cutSince = time.Now()
@@ -45,7 +45,7 @@ func (f *faults) prepare(o Order) Order {
 	return o
 }
 
-// add follows each injection. Even a failed one may have begun faults, which need their heal.
+// add puts the faults of an injection in force. Even a failed injection may have begun some, which need their heal.
 func (f *faults) add(begun []*Injection, err error) {
 	f.inForce = append(f.inForce, begun...)
 	f.journal.fail(err)
@@ -58,7 +58,7 @@ func (f *faults) end(ctx context.Context, some []*Injection) {
 	}
 }
 
-// retire follows each heal. After an error, the faults stay in force, so that Chain.Heal tries again.
+// retire removes healed faults from the list. After an error, they stay in force, so that Chain.Heal tries again.
 func (f *faults) retire(err error, healed ...*Injection) {
 	if err != nil {
 		f.journal.fail(err)

@@ -39,7 +39,7 @@ func newMembers(r *roster.Roster, v *view, replacesRemoved bool) *members {
 	return &members{changes: map[string]bool{}, size: len(v.nodes), replacesRemoved: replacesRemoved, roster: r, view: v}
 }
 
-// findWitnesses reads the statuses at the start of the chain.
+// findWitnesses finds the nodes that have applied nothing at the start of the chain, and so may be witnesses that store no data.
 func (m *members) findWitnesses(seen statuses) {
 	m.witnesses = sets.Filter(m.view.nodes, func(node string) bool {
 		return seen[node].Role != "" && pending.Index(seen[node], pending.Furthest(seen)) == 0
@@ -128,10 +128,10 @@ func (m *members) changesOf(node string) []*command {
 	return sets.Filter(m.commands, func(cmd *command) bool { return cmd.changes(node) })
 }
 
-// forget follows the undoing of a node's change.
+// forget clears a node's mark as changed, after the resizer has undone the change.
 func (m *members) forget(node string) { delete(m.changes, node) }
 
-// forgetCommands follows the undoing of all changes.
+// forgetCommands drops all commands, after the resizer has undone all changes.
 func (m *members) forgetCommands() {
 	m.commands = nil
 	m.expelled = nil
@@ -142,7 +142,7 @@ func (m *members) noteCrash(node string) {
 	m.unrestorable = m.unrestorable || m.changedNodes().has(node)
 }
 
-// noteRefusal follows a failure to undo a change. Unless that is final, Chain.Heal tries again.
+// noteRefusal records that the store has refused to undo a change. Unless that is final, Chain.Heal tries again.
 func (m *members) noteRefusal(isFinal bool) { m.unrestorable = isFinal }
 
 // awaitCommands returns when all commands have ended.

@@ -87,7 +87,7 @@ func (n *network) isolate(ctx context.Context, word Word, nodes ...string) {
 	n.applyCuts(ctx)
 }
 
-// addCut takes effect at the next applyCuts. It also closes the links that openLink has opened for the node.
+// addCut adds a cut, which takes effect at the next applyCuts. It also closes the links that openLink has opened for the node.
 func (n *network) addCut(added cut) {
 	n.linked = slices.DeleteFunc(n.linked, touching(added.node))
 	n.cuts = sets.Union(n.cuts, []cut{added})

@@ -38,7 +38,8 @@ func (p *pace) declared() harness.Pace {
 	return harness.Pace{}
 }
 
-// noteFailover keeps only the first measurement. If a later one could replace it, each long wait would allow a longer one.
+// noteFailover records how long an election took, if it is the first measurement. If a later one could replace it, each long wait would
+// allow a longer one.
 func (p *pace) noteFailover(took time.Duration) {
 	p.journal.Election = cmp.Or(p.journal.Election, took)
 }

@@ -19,7 +19,7 @@ func (i Item) Has(words ...Word) bool {
 	return slices.ContainsFunc(i, func(w Word) bool { return slices.Contains(words, w) })
 }
 
-// CutsOffLeader is false if the leader belongs to the next majority.
+// CutsOffLeader reports whether a reign ends with the isolation of its leader. It doesn't if the leader belongs to the next majority.
 func (i Item) CutsOffLeader() bool { return !i.Has(Stay, Self) }
 
 // Plan is what a chain does in one round. It is a value: no method changes it.

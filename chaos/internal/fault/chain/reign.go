@@ -87,7 +87,7 @@ func (r *reigns) run(ctx context.Context, item Item) bool {
 	return true
 }
 
-// leave precedes a step or a storm. If the last item was a reign, it turns that partition into cuts, which steps can heal one by one.
+// leave turns the partition of the last reign into cuts, which steps can heal one by one. Call it before a step or a storm.
 func (r *reigns) leave(ctx context.Context) {
 	if r.next != nil {
 		r.network.isolate(ctx, Cut, r.view.except(r.next...)...)
@@ -95,7 +95,7 @@ func (r *reigns) leave(ctx context.Context) {
 	}
 }
 
-// end follows a round, and reports whether its last item was a complete reign.
+// end resets the reigns after a round, and reports whether its last item was a complete reign.
 func (r *reigns) end() bool {
 	wasReign := r.next != nil
 	r.next = nil
@@ -120,7 +120,8 @@ func (r *reigns) chooseFirstMajority(ctx context.Context) bool {
 	return true
 }
 
-// chooseShared prefers the nodes that were shared before. They are the only ones that have heard from each leader.
+// chooseShared returns the nodes that this majority shares with the next. It prefers those that were shared before, because only they have
+// heard from each leader.
 func (r *reigns) chooseShared() group {
 	followers := shuffled(r.random, without(r.Majority, r.Leader))
 	choices := sets.Union(followers.among(r.former.Shared), followers)

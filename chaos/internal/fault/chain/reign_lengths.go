@@ -12,7 +12,7 @@ import (
 // readsEarly is how many keys clients read at a new leader before its first message.
 const readsEarly = 2
 
-// lead reports whether the leader has acknowledged a write.
+// lead lets the leader work for the length of its reign, and reports whether it has acknowledged a write.
 func (r *reigns) lead(ctx context.Context) (wrote bool) {
 	switch r.Item[0] {
 	case Vote, Elected:
@@ -161,8 +161,8 @@ func (r *reigns) writeStepwise(ctx context.Context) batch {
 	return write
 }
 
-// keepStall follows a leader that did not serve, and records what it failed to do. Its majority stays alone, because the other nodes could
-// repair what the liveness check must see. If the majority doesn't recover, the chain stops.
+// keepStall records that a leader did not serve, and keeps its majority isolated until it does. The other nodes could repair the stall that
+// the liveness check must see. If the majority doesn't recover, the chain stops.
 func (r *reigns) keepStall(ctx context.Context, failure string) {
 	r.journal.miss("%s %s in term %d", r.Leader, failure, r.Term)
 	if ctx.Err() != nil || !r.members.hasQuorum(r.Majority) {

@@ -19,7 +19,7 @@ func (r *reigns) chooseRemoval(ctx context.Context, word Word) (_ Event, possibl
 	return Event{What: word, Node: r.Leader, Peer: choices[0]}, true
 }
 
-// remove is for a leader that cannot commit the change, so it waits only until the command has arrived. A correct leader may refuse it.
+// remove asks a leader that cannot commit to remove a node. It waits only until the command has arrived. A correct leader may refuse it.
 func (r *reigns) remove(ctx context.Context, word Word) {
 	isFirst := !r.members.changed()
 	event, possible := r.chooseRemoval(ctx, word)

@@ -78,8 +78,8 @@ type refusal struct {
 
 func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.command, r.err) }
 
-// restoreMembers follows a round, and reports whether the cluster has as many voters as before, or as many as its spare nodes allow.
-// If the store refuses, that is no error of the lab: it becomes a Span, for the liveness check.
+// restoreMembers undoes the membership changes of a round, and reports whether the cluster has as many voters as before, or as many as its
+// spare nodes allow. If the store refuses, that is no error of the lab: it becomes a Span, for the liveness check.
 func (r *resizer) restoreMembers(ctx context.Context) bool {
 	err := r.tryToRestore(ctx, r.progress.patience())
 	refused, isRefusal := errors.AsType[refusal](err)

@@ -91,7 +91,7 @@ func (s *settler) settle(ctx context.Context, node string, changes []*command, c
 	}
 }
 
-// auditChange follows an acknowledged change that the leader doesn't show, and reports whether it has taken effect late.
+// auditChange waits for an acknowledged membership change that the leader doesn't show yet, and reports whether it has taken effect late.
 func (s *settler) auditChange(ctx context.Context, cmd *command) bool {
 	sender := s.commands.operator()
 	sender.Audit(ctx, cmd.node)

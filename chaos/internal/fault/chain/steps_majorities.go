@@ -56,8 +56,8 @@ func (s *steps) need(ctx context.Context, node string) bool {
 	return s.serve(ctx, s.view.nodes)
 }
 
-// handOverByLog follows need, and makes the node the leader without a command. It connects the node only to the voters that missed the last
-// write. None of them can get its vote (Raft paper, §5.4.1), so only the node can win.
+// handOverByLog makes a node the leader without a transfer command, after the step need. It connects the node only to the voters that
+// missed the last write. None of them can get its vote (Raft paper, §5.4.1), so only the node can win.
 func (s *steps) handOverByLog(ctx context.Context, node string) bool {
 	current := without(s.processes.healthy(ctx), node)
 	next := s.view.except(current...)

@@ -20,7 +20,7 @@ import (
 // It reports false if neither has happened.
 type work func(hit func() bool) bool
 
-// injectAtMoment reports whether the round can go on.
+// injectAtMoment executes a step whose fault waits for a moment, and reports whether the round can go on.
 func (s *steps) injectAtMoment(ctx context.Context, step Step, node string) bool {
 	switch {
 	case step.At == Snapshot || step.At == Rare:

@@ -29,7 +29,7 @@ func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
 	return true
 }
 
-// isSensible is false for a command that cannot achieve anything, but would still put its node in doubt.
+// isSensible reports whether a command can achieve anything. One that can't would still put its node in doubt.
 func (s *storm) isSensible(step Step, at, node string) bool {
 	switch {
 	case step.Does == Transfer:

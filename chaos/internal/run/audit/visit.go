@@ -23,8 +23,9 @@ import (
 	"raftlab/linearizability"
 )
 
-// Most runs end a moment after their last heal, too soon to show that a node stays abnormal. So the audit directs the clients, which makes
-// a wait cheap, and stays for as long as it sees a sign of trouble.
+// This file is the part of an audit that looks for a node which hasn't returned to normal. Most runs end too soon after their last heal to
+// show one. So the audit takes over the clients, which then send only the few operations that it needs, and goes on while it sees a sign of
+// trouble. It adds operations to the history, and its time to Auditor.Visits.
 
 const (
 	// One run of watchedShare also waits for what gives no early sign: a needless election, and the next snapshot of each node.
@@ -39,6 +40,7 @@ const (
 	visitPause    = 110*time.Millisecond + 541 // the monitor asks each node once in this time
 )
 
+// errand asks a client for one operation at one node.
 type errand = errands.Errand[linearizability.Operation]
 
 // visit is the time in which the audit directs the clients: they execute only the errands on its desk. Their operations go into the

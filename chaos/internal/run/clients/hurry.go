@@ -7,8 +7,9 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// Operations cost CPU time, and most of them see nothing. So a load may have a calm rate (see schedule.Load.Calm), and gets its full rate
-// only where something happens: around an injection, a heal or an election. For other loads, these methods only wait.
+// This file sets the rate of the clients. Operations cost CPU time, and those far from a fault seldom reveal a bug. So a load may have a
+// low, "calm" rate (see schedule.Load.Calm), and gets its full rate only around an injection, a heal or an election. For other loads, these
+// methods only wait.
 
 // hurryBefore is how long before a planned fault the clients get their full rate, so that the fault meets operations on their way.
 const hurryBefore = 150 * time.Millisecond

@@ -18,8 +18,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// compareCopies reads the keys from the own copy of each node, until all copies are equal or the nodes have had their time to agree. A
-// final read cannot do that if the node asks the leader. It returns nil if the clients cannot read the copies.
+// compareCopies reads the keys from each node's local replica, until all replicas are equal or the time limit has passed. A final read
+// cannot compare them if the node forwards it to the leader. The result is nil if the clients cannot read replicas.
 func (r *Reader) compareCopies(ctx context.Context, keys []string) *record.Copies {
 	nodes := r.checkedNodes()
 	if len(keys) == 0 || len(nodes) < 2 || !r.canPeek() || models.IsEventual(r.Clients.Workload.Promise) {

@@ -18,13 +18,16 @@ import (
 
 var errOneNodeSuffices = errors.New("another node has executed all final operations")
 
-// The type operations is the generator of the final operations, such as reads. In some stores, only the primary executes them. If a node
-// refused such operations during the warm-up, the generator therefore does not wait for all nodes. It waits for as many nodes as
-// executed such operations during the warm-up, but for at least one. After the first node has executed all final operations, the other
-// nodes have firstSuccessMax for their first success. If only the leader has ever served, they have only refusalsSuffice.
+// operations generates the final operations, such as a read of each key at each node, and decides when enough nodes have executed them. A
+// node that has executed them all is complete.
 //
-// The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
-// If the user has declared that only the leader serves, nothing needs to be shown: see othersAreFollowers.
+// Normally every node must be complete. But in some stores only the leader serves, and a follower's refusal is then no failure. The reads
+// end without the other nodes in three cases. The user has declared the refusal of a follower (othersAreFollowers). Or the load and the
+// errors show that only the leader ever serves (onlyLeaderServes). Or nodes refused such operations during the warm-up too, and as many are
+// complete as served then (suffices).
+//
+// Unless their refusal is declared, the other nodes get firstSuccessMax after the first is complete. If at most one node served reliably
+// during the warm-up, and only the leader has served since, they get just refusalsSuffice.
 type operations struct {
 	workload.Generator
 	load  *loadgen.Load
@@ -108,9 +111,8 @@ func (f *operations) Final(node string) (linearizability.Operation, bool) {
 	return op, more
 }
 
-// suffices reports whether the lab need not wait for further nodes. Unless only the leader serves, a node must have refused such
-// operations during the warm-up. No node may have executed only some of the final operations. The number of complete nodes must be at
-// least the number of nodes that executed such operations during the warm-up.
+// suffices reports whether the lab need not wait for further nodes, in any of the three cases above. The warm-up counts only if no node has
+// stopped halfway through the final operations.
 func (f *operations) suffices() bool {
 	asInWarmUp := f.refused && len(f.complete) == len(f.executed) && len(f.complete) >= f.before
 	return asInWarmUp || f.onlyLeaderServes() || f.othersAreFollowers()

@@ -21,6 +21,7 @@ func (in *Injector) Close() {
 	}
 }
 
+// doing names each step of a fault for an error message.
 var doing = map[fault.Step]string{fault.Intent: "preparing", fault.Applied: "injecting", fault.Observed: "checking", fault.Healed: "healing"}
 
 // writeJournal records a step of a fault. `failed` is the error of this step, or nil. The result is the error of the write.

@@ -97,7 +97,7 @@ func (t *Scheduled) soonAfter(other *Scheduled, moment time.Duration) bool {
 	return t.Event.When.On == schedule.AtTime && other.Event.When.On == schedule.AtTime && gap >= 0 && gap < burstGap
 }
 
-// prompt reports whether t must strike at its moment, even if there is no leader then.
+// prompt reports whether t depends on exact timing, such as just after a heal. It then begins on time, even if the cluster has no leader.
 func (t *Scheduled) prompt() bool {
 	when := t.Event.When
 	return afterHeal(when) || when.On == schedule.WhenSnapshot || when.Within > 0 ||

@@ -76,7 +76,8 @@ func stoppedNodes(faults []fault.Record) (nodes []string) {
 // undisturbedMin is the time without other faults in which a fault must meet traffic. It leaves restarted nodes the time to elect a leader.
 const undisturbedMin = 5 * time.Second
 
-// hushed reports whether other faults can explain that f has met no traffic. They cannot if f was long in force before, between or after them.
+// hushed reports whether other faults may have stopped the traffic that f needed as evidence. They have not if f was in force for
+// undisturbedMin before, between or after them.
 func hushed(f fault.Record, others []fault.Record) bool {
 	others = slices.DeleteFunc(others, func(o fault.Record) bool { return !active.Hushes(o) })
 	slices.SortFunc(others, func(a, b fault.Record) int { return cmp.Compare(a.From, b.From) })

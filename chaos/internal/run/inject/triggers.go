@@ -123,8 +123,8 @@ func (in *Injector) awaitHeal(ctx context.Context, before []*Scheduled, restart 
 	}
 }
 
-// The function follows waits until t is due: if the earlier fault `other` began late, t begins later too, so that the planned time
-// between the two faults does not change. Faults with the same time begin together. The function returns false if ctx ends first.
+// follows delays t if the earlier fault `other` began late, so that the planned time between the two doesn't change. Faults with the same
+// time begin together. It returns false if ctx ends first.
 func (in *Injector) follows(ctx context.Context, t, other *Scheduled) bool {
 	later := t.Event.When.Time - other.Event.When.Time
 	first := other.begun

@@ -28,8 +28,8 @@ func (o *Observer) Members() []string { return o.NodesWith(roster.Voter, roster.
 // AskForVoters asks the store about the nodes that are in doubt.
 func (o *Observer) AskForVoters(ctx context.Context) { o.Operator().AskForVoters(ctx) }
 
-// AskForLastVoters precedes the looks at the healed cluster. If the statuses have no index, no wait could show that a node gets no log, so
-// it asks about all nodes.
+// AskForLastVoters brings the roster up to date before the final checks. If the statuses have no applied index, no lag could reveal a
+// removed node, so it asks about all nodes.
 func (o *Observer) AskForLastVoters(ctx context.Context) {
 	if o.HasMonitor() && o.Observed().Applied == 0 {
 		o.Roster().Doubt(o.Now(), o.Nodes()...)

@@ -26,7 +26,8 @@ const (
 	noticedWithin = time.Second
 )
 
-// Pending returns the waits for what is demanded of the cluster. It leaves out what has never worked, because the adapter may be wrong.
+// Pending returns what the cluster still owes of a demand, such as a write or a follower's progress. It leaves out what has never worked,
+// because the adapter may be wrong.
 func (o *Observer) Pending(d pending.Demand) []pending.Wait {
 	return sets.Filter(o.Tracker.Pending(d), func(w pending.Wait) bool {
 		_, reports := o.Tracker.Last(w.Node)
@@ -39,8 +40,8 @@ func (o *Observer) AwaitProgress(ctx context.Context, nodes ...string) {
 	o.awaitProgressOf(ctx, pending.Demand{Nodes: nodes})
 }
 
-// AwaitLastProgress is AwaitProgress at the end of the schedule. It leaves the followers to the wait for convergence, in which no write can
-// repair them. Only if the statuses are too poor for that wait does it cover the members too.
+// AwaitLastProgress is AwaitProgress at the end of the schedule. It normally waits only for the clients, because a new write could repair a
+// stuck follower, and the wait for convergence follows. If the statuses can't show convergence, it waits for the members too.
 func (o *Observer) AwaitLastProgress(ctx context.Context) {
 	if o.WhyNoConvergence() == "" {
 		o.AwaitProgress(ctx)

@@ -45,7 +45,7 @@ type Keeper struct {
 	reviving chan struct{}        // the lock of Revive; a wait for a mutex would stop virtual time
 }
 
-// NewKeeper is called at the start of a run.
+// NewKeeper returns a keeper that has seen no start yet. Call it at the start of a run.
 func NewKeeper(observer *live.Observer) *Keeper {
 	return &Keeper{
 		observer: observer, faults: observer.Faults, console: observer.Console, began: time.Now(),

@@ -55,7 +55,8 @@ func (g *Gate) AwaitStatus(ctx context.Context) error {
 	return fmt.Errorf("%s (%s)", why, o.DescribeStatuses())
 }
 
-// hasSilentNode reports whether a node in virtual time has reported its status, and has then stopped. No busy machine can cause that.
+// hasSilentNode reports whether a node in virtual time has stopped answering status requests. That is the node's bug and not the adapter's,
+// because no busy machine can cause it.
 func (g *Gate) hasSilentNode(statuses map[string]harness.Status) bool {
 	_, isExact := g.Observer.Cluster.(control.Exact)
 	return isExact && slices.ContainsFunc(g.Observer.Nodes(), func(node string) bool {
