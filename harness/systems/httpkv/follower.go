@@ -47,9 +47,17 @@ func (t *trial) learnFollower(ctx context.Context, put exchange) {
 		if !isOpen(e) {
 			continue
 		}
-		if pattern := t.refusalPattern(*e.reply); len(t.servedLike(pattern)) == 0 {
-			t.learn(follower, pattern, e, false)
+		pattern := t.refusalPattern(*e.reply)
+		if len(t.servedLike(pattern)) > 0 {
+			continue
 		}
+
+		// If followers serve reads, one that refuses them is stuck, so the item names its operation. One for a 2xx must stay wide,
+		// or the same refusal of a membership request would pass for an answer.
+		if !refusesReads && !e.reply.status.isPositive() {
+			pattern = string(e.op.Kind) + " " + pattern
+		}
+		t.learn(follower, pattern, e, false)
 	}
 }
 

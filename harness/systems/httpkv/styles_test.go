@@ -61,6 +61,7 @@ var styles = map[string]style{
 	"only an index":                  {created: "200 {index}", refused: "forward", timeout: "200 -1", timeoutGet: "504", asks: "the lab can't derive a pattern"},
 	"202":                            {created: "202", asks: "the lab can't derive a pattern"},
 	"a redirect":                     {refused: "307"},
+	"followers that serve reads":     {refusedGet: "forward"},
 	"Base64":                         {found: `200 {"value":"{value64}"}`},
 	"a JSON value beside its key":    {found: `200 {"key":"{key}","value":"{value}"}`},
 	"an empty value for no key":      {found: `200 {"value":"{value}"}`, absent: `200 {"value":""}`},
@@ -122,7 +123,7 @@ func (s *styledStore) node(isLeader bool) http.HandlerFunc {
 		key := strings.TrimPrefix(r.URL.Path, "/kv/")
 		old := s.data[key]
 		line := cmp.Or(s.refused, plain.refused)
-		if isLeader || s.refused == "forward" {
+		if isLeader || s.refused == "forward" || r.Method == http.MethodGet && s.refusedGet == "forward" {
 			line = s.execute(r, key, string(body))
 		} else if r.Method == http.MethodGet {
 			line = cmp.Or(s.refusedGet, line)
@@ -513,5 +514,23 @@ func TestTheExampleOfAConfirmationQuotesNoReplyThatMayBeARefusal(t *testing.T) {
 
 	if err := store.Err(); !strings.Contains(fmt.Sprint(err), `confirmed: ['200 "ok":true', put 200 TEXT]`) {
 		t.Errorf("got the error %v", err)
+	}
+}
+
+// A run neither waits for nor reports a node whose final reads have the mark. So a follower that is stuck would pass with it.
+func TestInitDeclaresARefusedReadOnlyIfFollowersRefuseReads(t *testing.T) {
+	for refusedGet, want := range map[string]bool{plain.refused: true, "forward": false} {
+		s := &styledStore{style: style{refusedGet: refusedGet}, data: map[string]string{}, term: 1}
+		c := twoNodes{endpoints: map[string]string{"n1": listen(t, s.node(true)), "n2": listen(t, s.node(false))}}
+		store, err := initialised(t.Context(), httpkv.Replies{}, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		stuck := listen(t, replying(plain.refused))
+		got := store.DoAt(t.Context(), stuck, linearizability.Operation{Kind: linearizability.Get, Key: "k"}, time.Minute)
+		if got.Marks.Follower != want {
+			t.Errorf("followers answer reads with %q, and init declared %q: a refused read has the marks %+v", refusedGet, store.Replies.Follower, got.Marks)
+		}
 	}
 }
