@@ -15,7 +15,7 @@ var Counters = Workload{
 	Functions: []linearizability.Kind{Add, Read},
 	Reads:     []linearizability.Kind{Read},
 	New: func(c Config) (Generator, error) {
-		g := &generator{prefix: "n", limits: short, last: linearizability.Operation{Kind: Read}, reads: true}
+		g := &generator{prefix: "counter", limits: short, last: linearizability.Operation{Kind: Read}, reads: true}
 		g.choose = func(r *rand.Rand, _ int, _ *key) linearizability.Operation {
 			if r.IntN(2) == 0 {
 				return g.last
