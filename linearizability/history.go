@@ -93,12 +93,15 @@ type Result struct {
 	// Starting means that the client program was still starting when the operation was called. The
 	// availability check does not count the time that such an operation took.
 	Starting bool `json:"starting,omitempty"`
-	// Bug means that the node itself reported an internal error. Bug does not change the outcome of the operation.
+	// Bug means that the node reported an internal error, or that it or the library of the Trail broke its documented rules. Bug does not
+	// change the outcome of the operation.
 	Bug bool `json:"bug,omitempty"`
 	// If the client sent more than one request for the operation, Attempts is the number of requests.
 	Attempts int `json:"attempts,omitempty"`
 	// Exchange is nil unless a description of the store gave the reply its meaning, as the field http does.
 	Exchange *Exchange `json:"exchange,omitempty"`
+	// Trail is nil unless the client has recorded the attempts of the operation.
+	Trail *Trail `json:"trail,omitempty"`
 }
 
 // Marks say what a client knows about a failure. Checks read them, and only quote Result.Error.

@@ -38,22 +38,34 @@ type application struct {
 	current    atomic.Pointer[call] // nil between operations
 	leases     leaseLedger
 	detours    detours
-	violation  atomic.Pointer[string] // the first that no result has reported yet
+	attempts   attemptLog
+	violation  atomic.Pointer[violation] // the first that no result has reported yet
 }
 
-// report notes a violation for the result of the current or next operation. It ignores an empty text.
-func (a *application) report(violation string) {
-	if violation != "" {
-		a.violation.CompareAndSwap(nil, &violation)
+// violation is a breach of the documented rules of a node, or of those of the Go client.
+type violation struct {
+	text       string
+	isOfClient bool
+}
+
+// report notes a violation by the Go client for the result of the current or next operation. It ignores an empty text.
+func (a *application) report(text string) { a.keep(violation{text: text, isOfClient: true}) }
+
+// reportNode is like report for a violation by a node.
+func (a *application) reportNode(text string) { a.keep(violation{text: text}) }
+
+func (a *application) keep(v violation) {
+	if v.text != "" {
+		a.violation.CompareAndSwap(nil, &v)
 	}
 }
 
-func (a *application) takeViolation() string {
-	violation := a.violation.Swap(nil)
-	if violation == nil {
-		return ""
+func (a *application) takeViolation() violation {
+	v := a.violation.Swap(nil)
+	if v == nil {
+		return violation{}
 	}
-	return *violation
+	return *v
 }
 
 // untie keeps the timers of the Go client apart from those of the operations. Go orders two timers of the same virtual time at random.
@@ -86,7 +98,7 @@ func (c *client) asApplication(ctx context.Context, op linearizability.Operation
 	if op.Kind == workload.Watch {
 		call, _ := app.newCall(ctx, false, streamScript(op))
 		defer call.end(ctx)
-		return withViolation(c.stream.Watch(ctx, op, app.follow), app.takeViolation())
+		return call.withTrail(c.stream.Watch(ctx, op, app.follow))
 	}
 
 	call, calling := app.newCall(ctx, false, lockScript(op))
@@ -97,7 +109,7 @@ func (c *client) asApplication(ctx context.Context, op linearizability.Operation
 
 	isFencedOff := op.Kind == workload.FencedWrite && result.Got != nil && *result.Got == "false"
 	if isFencedOff {
-		app.report(c.tryToReturn(ctx, op))
+		app.reportNode(c.tryToReturn(ctx, op))
 	}
 	return call.complete(result)
 }
@@ -156,11 +168,11 @@ func (a *application) close() {
 
 func (a *application) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	time.Sleep(a.apart)
-	if c := a.current.Load(); c != nil && c.refusesConnection() {
+	node := a.nodes[address]
+	if c := a.current.Load(); c != nil && c.refusesConnection(node) {
 		return nil, syscall.ECONNREFUSED
 	}
 
-	node := a.nodes[address]
 	a.detours.try(node)
 	conn, err := a.connect(ctx, node)
 	if err != nil {

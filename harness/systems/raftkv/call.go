@@ -18,6 +18,7 @@ type call struct {
 	app    *application
 	writes bool               // only its writes have mishaps and an index, and not the reads that prepare them
 	giveUp context.CancelFunc // cancels the context that the client has got
+	began  time.Time
 
 	mu       sync.Mutex
 	script   script
@@ -29,7 +30,7 @@ type call struct {
 }
 
 type heldRequest struct {
-	node  string
+	*exchange
 	bytes []byte
 }
 
@@ -38,7 +39,7 @@ const doomedTimeout = 150*time.Millisecond + 41
 
 // newCall makes a call the current one, and returns the context for the Go client. The caller must call end.
 func (a *application) newCall(ctx context.Context, writes bool, s script) (*call, context.Context) {
-	c := &call{app: a, writes: writes, script: s}
+	c := &call{app: a, writes: writes, began: time.Now(), script: s}
 	if s.mayFail {
 		ctx, c.giveUp = context.WithTimeout(ctx, doomedTimeout)
 	} else {
@@ -65,6 +66,11 @@ func (c *call) end(ctx context.Context) {
 
 // complete adds to a result what the links have seen.
 func (c *call) complete(result linearizability.Result) linearizability.Result {
+	return c.withTrail(c.marked(result))
+}
+
+// marked says which node has answered, and whether a failure tells anything about it.
+func (c *call) marked(result linearizability.Result) linearizability.Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -79,7 +85,7 @@ func (c *call) complete(result linearizability.Result) linearizability.Result {
 		result.Marks.AnyNode = true
 		result.Error = "the client knows all nodes: " + result.Error
 	}
-	return withViolation(result, c.app.takeViolation())
+	return result
 }
 
 // provoked marks a failure that the client has caused itself.
@@ -96,17 +102,22 @@ func (c *call) position() (index, term uint64) {
 	return c.index, c.term
 }
 
-func (c *call) holdBack(node string, request []byte) {
+func (c *call) holdBack(x *exchange, request []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.heldBack = append(c.heldBack, heldRequest{node, request})
+	c.heldBack = append(c.heldBack, heldRequest{x, request})
 }
 
 // refusesConnection reports whether the next attempt of the call must find no node.
-func (c *call) refusesConnection() bool {
+func (c *call) refusesConnection(node string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.script.peek().request == unreachable && c.script.next().request == unreachable
+
+	if c.script.peek().request != unreachable {
+		return false
+	}
+	c.app.attempts.add(linearizability.Attempt{Node: node, Fault: c.script.next().String()})
+	return true
 }
 
 func (c *call) concerns(request *http.Request) bool {
@@ -121,6 +132,9 @@ func (a *application) begin(node string, request *http.Request) *exchange {
 
 	c := a.current.Load()
 	endsWatch := request.Method == http.MethodDelete && request.URL.Path == "/v1/watch"
+	if c == nil && request.Method == http.MethodGet && request.URL.Path == "/v1/watch" {
+		a.attempts.addRequest(x)
+	}
 	if c == nil || request.Method == http.MethodHead || endsWatch {
 		return x
 	}
@@ -132,6 +146,7 @@ func (a *application) begin(node string, request *http.Request) *exchange {
 	if c.concerns(request) {
 		x.call = c
 		x.mishap = c.script.next()
+		a.attempts.addRequest(x)
 		c.checkRetry(x)
 	}
 	return x
@@ -163,8 +178,9 @@ func (a *application) observe(x *exchange, reply *http.Response, body []byte) {
 		return
 	}
 
+	a.attempts.addReply(x, reply, body)
 	if reply.StatusCode == http.StatusOK || int64(len(body)) == reply.ContentLength {
-		a.report(a.system.checkReply(reply, body))
+		a.reportNode(a.system.checkReply(reply, body))
 	}
 	index := a.system.noteIndex(reply)
 	reachesClient := x.mishap.reply == passed || x.mishap.reply == truncated
@@ -191,7 +207,11 @@ func (a *application) deliver(ctx context.Context, r heldRequest) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	conn.Write(r.bytes)
-	http.ReadResponse(bufio.NewReader(conn), nil)
+
+	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err == nil {
+		a.attempts.addReply(r.exchange, reply, nil)
+	}
 }
 
 // withViolation marks a result as a bug, unless the violation is empty. The outcome stays, because the history still needs it.

@@ -52,7 +52,7 @@ func TestAWriteSurvivesEachTransientMishap(t *testing.T) {
 		c.end(t.Context())
 
 		index, _ := c.position()
-		if violation := app.takeViolation(); err != nil || index != 7 || violation != "" {
+		if violation := app.takeViolation().text; err != nil || index != 7 || violation != "" {
 			t.Errorf("after %+v, Put returned %v at index %d, with the violation %q", m, err, index, violation)
 		}
 	}
@@ -83,7 +83,7 @@ func TestARetryMustKeepItsIdempotencySince(t *testing.T) {
 			attempt.Header = http.Header{"Idempotency-Key": {"a"}, "Idempotency-Since": {sent}}
 			app.begin("n1", attempt)
 		}
-		if violation := app.takeViolation(); (violation == "") != allowed {
+		if violation := app.takeViolation().text; (violation == "") != allowed {
 			t.Errorf("a retry with %s after 5 has the violation %q", since, violation)
 		}
 	}
@@ -104,7 +104,7 @@ func TestALeaseIsHeldAgainstWhatTheStoreHasConfirmed(t *testing.T) {
 		}
 
 		check(h)
-		violation := h.app.takeViolation()
+		violation := h.app.takeViolation().text
 		if !strings.Contains(violation, want) || want == "" && violation != "" {
 			t.Errorf("got the violation %q, want %q", violation, want)
 		}
@@ -126,7 +126,7 @@ func TestAWatchMustLeaveASilentNode(t *testing.T) {
 		app.system.simulated.Store(true)
 
 		(&link{app: app, node: "n1", isStream: true}).checkSilence(silence)
-		if violation := app.takeViolation(); (violation == "") != allowed {
+		if violation := app.takeViolation().text; (violation == "") != allowed {
 			t.Errorf("a silence of %v has the violation %q", silence, violation)
 		}
 	}

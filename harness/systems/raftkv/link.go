@@ -36,6 +36,7 @@ type exchange struct {
 	call    *call
 	mishap  mishap
 	sent    time.Time
+	attempt *loggedAttempt // nil if no trail has the request
 
 	leased  []string  // see leasedKeys
 	earlier time.Time // when the previous attempt to create this key was sent
@@ -84,7 +85,7 @@ func (l *link) send(request *http.Request, whole []byte) error {
 
 	switch x.mishap.request {
 	case delayed:
-		x.call.holdBack(l.node, whole)
+		x.call.holdBack(x, whole)
 		fallthrough
 	case dropped:
 		whole = []byte(harmlessRequest)
@@ -168,8 +169,9 @@ func (l *link) receiveReply(x *exchange, received []byte) ([]byte, error) {
 		l.breakIn = len(head) + len(endOfHead) + x.mishap.bytesOfBody(reply)
 	}
 
-	hidesETag := l.app.hidesETag && x.request.Method != http.MethodGet
+	hidesETag := l.app.hidesETag && x.request.Method != http.MethodGet && reply.Header.Get("ETag") != ""
 	if hidesETag {
+		l.app.attempts.addHiddenETag(x)
 		return bytes.Replace(received, []byte("\r\nEtag:"), []byte("\r\nGone:"), 1), nil
 	}
 	return received, nil

@@ -117,7 +117,7 @@ func (a *application) comeAndGo(ctx context.Context, prefix string) {
 				break
 			}
 			if !event.Reset && (events == 0 || len(event.Changes) > 0 && event.Index <= last) {
-				a.report("a watch on a shared stream has got changes without a state, or out of order")
+				a.reportNode("a watch on a shared stream has got changes without a state, or out of order")
 			}
 
 			last = event.Index

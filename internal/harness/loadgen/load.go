@@ -412,8 +412,13 @@ func (w *worker) repeat(ctx context.Context, op linearizability.Operation) linea
 		}
 	}()
 	var last linearizability.Result
+	var trail linearizability.Trail
 	for n := 1; ; n++ {
+		sent := time.Since(began)
 		result := w.attempt(ctx, op)
+		trail.Add(linearizability.Attempt{After: sent, Node: w.node, Once: op.Once, Outcome: result.Outcome, Index: result.Index,
+			Reply: fmt.Sprintf("%.120s", result.Error)})
+
 		bug := result // the first attempt that has shown one
 		if last.Bug {
 			bug = last
@@ -429,6 +434,7 @@ func (w *worker) repeat(ctx context.Context, op linearizability.Operation) linea
 
 		if n > 1 {
 			last.Attempts = n
+			last.Trail = &trail
 		}
 		if last.Outcome != linearizability.Unknown || time.Since(began) > repeatWithin || !w.pause() {
 			return last

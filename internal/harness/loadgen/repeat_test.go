@@ -206,7 +206,12 @@ func TestARepeatedWriteKeepsTheErrorOfItsFirstAttempt(t *testing.T) {
 			if i < 0 {
 				t.Fatal("the client repeated no write")
 			}
+			if trail := ops[i].Trail; trail.Len() != ops[i].Attempts || trail.Attempts[0].Reply != row.first.Error {
+				t.Errorf("after %d attempts, the history contains the trail %+v", ops[i].Attempts, trail)
+			}
+
 			row.want.Attempts = ops[i].Attempts
+			row.want.Trail = ops[i].Trail
 			if ops[i].Result != row.want {
 				t.Errorf("the first attempt returned %+v, and the others %+v; the history contains %+v, want %+v", row.first, row.then, ops[i].Result, row.want)
 			}
