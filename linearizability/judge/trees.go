@@ -32,7 +32,7 @@ func (c *treeCall) String() string {
 }
 
 func trees(ctx context.Context, history []operation, f *findings) int {
-	all := treeCalls(history, f)
+	all, failed := treeCalls(history, f)
 	if f.unclear != "" {
 		return 0
 	}
@@ -42,24 +42,28 @@ func trees(ctx context.Context, history []operation, f *findings) int {
 	checkServedStates(all, f)
 
 	byID := map[int64]*treeCall{}
-	for _, c := range all {
+	for _, c := range slices.Concat(all, failed) {
 		byID[c.op.ID] = c
 	}
 	return f.eachKey(ctx, history, func(ops []operation, f *findings) { replayTree(ctx, ops, byID, f) })
 }
 
-// treeCalls returns the operations that have succeeded, and the updates that may have.
-func treeCalls(history []operation, f *findings) (all []*treeCall) {
+// treeCalls returns the operations that have succeeded with the updates that may have, and the updates that have failed.
+func treeCalls(history []operation, f *findings) (all, failed []*treeCall) {
 	var marks []mark
 	for i := range history {
 		c := &treeCall{op: &history[i], index: calls.Number(history[i].Index)}
 		succeeded := c.op.Outcome == linearizability.OK
-		if !succeeded && (c.op.Outcome == linearizability.Failed || !c.isUpdate()) {
+		if !succeeded && !c.isUpdate() {
 			continue
 		}
 
 		var err error
 		c.TreeRequest, err = calls.ParseTreeRequest(c.op.Value)
+		if c.op.Outcome == linearizability.Failed { // an invalid one changes nothing
+			failed = append(failed, c)
+			continue
+		}
 		if err == nil && succeeded {
 			c.reply, err = calls.Parse[calls.TreeReply](output(c.op))
 			marks = append(marks, mark{c.op, c.index})
@@ -71,10 +75,10 @@ func treeCalls(history []operation, f *findings) (all []*treeCall) {
 	}
 
 	reached := rising(marks)
-	for _, c := range all {
+	for _, c := range slices.Concat(all, failed) {
 		c.floor = reached.before(c.op)
 	}
-	return all
+	return all, failed
 }
 
 // withoutRetries checks the updates that have the idempotency key of an earlier one. None of them may have an effect of its own.
@@ -106,6 +110,9 @@ func checkRetry(retry, first *treeCall, f *findings) {
 	switch {
 	case !isSameRequest && !retry.reply.Reused:
 		f.add("wrong-retry", retry.op, []*operation{first.op}, "%s was not refused, although %s had its idempotency key", retry, first)
+	case isSameRequest && !retry.reply.Reused && !retry.reply.Replayed && retry.index > first.index && first.index > 0:
+		f.add("reapplied-retry", retry.op, []*operation{first.op}, "a retry got another reply: %s was executed at index %d, but %s had the same "+
+			"idempotency key, and was executed at index %d", retry, retry.index, brief(first.op), first.index)
 	case isSameRequest && (retry.reply.Reused || !isSameReply):
 		f.add("wrong-retry", retry.op, []*operation{first.op}, "a retry got another reply: %s returned %s at index %d, but %s had returned %s at index %d",
 			retry, retry.reply, retry.index, brief(first.op), first.reply, first.index)
@@ -167,30 +174,47 @@ type candidate struct {
 	applied []bool // for each update of unknown outcome
 }
 
+// treeHistory has the operations of one tree.
+type treeHistory struct {
+	answered        []*treeCall // in the order of their indexes
+	unknown, failed []*treeCall // updates, in the order of their calls
+}
+
 // replayTree reports the first reply that no order of the updates of unknown outcome explains.
 func replayTree(ctx context.Context, ops []operation, byID map[int64]*treeCall, f *findings) {
-	var answered, unknown []*treeCall
+	var h treeHistory
 	for i := range ops {
 		switch c := byID[ops[i].ID]; {
 		case c == nil || c.isBackup():
 		case c.op.Outcome == linearizability.OK:
-			answered = append(answered, c)
+			h.answered = append(h.answered, c)
+		case c.op.Outcome == linearizability.Failed:
+			h.failed = append(h.failed, c)
 		default:
-			unknown = append(unknown, c)
+			h.unknown = append(h.unknown, c)
 		}
 	}
-	slices.SortStableFunc(answered, func(a, b *treeCall) int { return cmp.Compare(a.place(), b.place()) })
+	slices.SortStableFunc(h.answered, func(a, b *treeCall) int { return cmp.Compare(a.place(), b.place()) })
 
-	candidates := []candidate{{tree{}, make([]bool, len(unknown))}}
+	switch fitting, before := h.replay(ctx); {
+	case fitting == len(h.answered):
+	case before == nil:
+		f.unclear = fmt.Sprintf("the check of %s ended early: %v", ops[0].Key, context.Cause(ctx))
+	default:
+		h.reportWrongReply(ctx, fitting, before, f)
+	}
+}
+
+// replay returns how many replies fit, and the plainest state before the first that does not. The state is nil if ctx has ended.
+func (h treeHistory) replay(ctx context.Context) (fitting int, before tree) {
+	candidates := []candidate{{tree{}, make([]bool, len(h.unknown))}}
 	var reached calls.Number
-	var updates []*operation // the latest one
-	for _, c := range answered {
+	for i, c := range h.answered {
 		if c.readsAt() > reached {
-			candidates = withUnknown(ctx, candidates, unknown, c.readsAt())
+			candidates = withUnknown(ctx, candidates, h.unknown, c.readsAt())
 		}
 		if ctx.Err() != nil {
-			f.unclear = fmt.Sprintf("the check of %s ended early: %v", c.op.Key, context.Cause(ctx))
-			return
+			return i, nil
 		}
 
 		plainest := maps.Clone(candidates[0].tree)
@@ -205,15 +229,11 @@ func replayTree(ctx context.Context, ops []operation, byID map[int64]*treeCall, 
 			return !ok || !next.explains(c.reply, expected)
 		})
 		if len(candidates) == 0 {
-			reportReply(c, plainest, updates, ops, f)
-			return
+			return i, plainest
 		}
-
 		reached = c.index
-		if c.isUpdate() {
-			updates = []*operation{c.op}
-		}
 	}
+	return len(h.answered), nil
 }
 
 // readsAt returns the index of the state that an answered operation has found.
@@ -259,27 +279,4 @@ func withUnknown(ctx context.Context, candidates []candidate, unknown []*treeCal
 		}
 	}
 	return all
-}
-
-// reportReply blames an update that has failed, if it explains the reply.
-func reportReply(c *treeCall, before tree, updates []*operation, ops []operation, f *findings) {
-	for i := len(ops) - 1; i >= 0; i-- {
-		failed := &ops[i]
-		if failed.Kind != calls.Update || failed.Outcome != linearizability.Failed || c.op.Before(failed) {
-			continue
-		}
-
-		request, _ := calls.ParseTreeRequest(failed.Value) // an invalid one changes nothing
-		after := maps.Clone(before)
-		_, executed := after.execute(request, 0)
-		expected, ok := after.execute(c.TreeRequest, c.index)
-		if executed && ok && after.explains(c.reply, expected) {
-			f.add(linearizability.PhantomFailure, c.op, []*operation{failed}, "%s returned %s, as if %s had taken effect, which had failed (%.120q)",
-				c, c.reply, brief(failed), failed.Error)
-			return
-		}
-	}
-
-	expected, _ := maps.Clone(before).execute(c.TreeRequest, c.index)
-	f.add("wrong-reply", c.op, updates, "at index %d, %s %s", c.index, c, differenceOf(c.reply, expected))
 }

@@ -16,7 +16,9 @@ type treeOp struct {
 	request, reply string // without a reply, the operation has the outcome
 	index          uint64
 	outcome        linearizability.Outcome
+	lasts          time.Duration
 	node, once     string
+	trail          *linearizability.Trail
 }
 
 const (
@@ -57,9 +59,10 @@ func judgeTree(t *testing.T, ops ...treeOp) linearizability.Finding {
 	var history []operation
 	for i, o := range ops {
 		at := time.Duration(i) * time.Second
-		op := operation{ID: int64(i + 1), Node: cmp.Or(o.node, "n1"), Kind: o.kind, Key: "t0", Value: o.request, Once: o.once, Call: at, Return: at + 1}
+		op := operation{ID: int64(i + 1), Node: cmp.Or(o.node, "n1"), Kind: o.kind, Key: "t0", Value: o.request, Once: o.once, Call: at, Return: at + o.lasts + 1}
 		op.Outcome = cmp.Or(o.outcome, linearizability.OK)
 		op.Index = o.index
+		op.Trail = o.trail
 		if o.reply != "" {
 			op.Got = &o.reply
 		}

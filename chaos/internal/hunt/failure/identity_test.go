@@ -210,3 +210,12 @@ func TestARecoveredPanicExplainsALateStallOnlyInADirectedOutageThatBeganWithIt(t
 		}
 	}
 }
+
+func TestAStoredWrongReplyOfATreeAcceptsTheAnomaliesThatNowHaveNames(t *testing.T) {
+	for kind, want := range map[string]Likeness{"applied-twice": Same, "lost-write": Same, "wrong-reply": Same, "stale-read": Different} {
+		s := Symptom{Check: verdict.Check{Name: "each reply fits its log index"}, Kind: kind}
+		if got := Compare("each reply fits its log index: wrong-reply", s); got != want {
+			t.Errorf("%s: got %d, want %d", kind, got, want)
+		}
+	}
+}

@@ -127,6 +127,9 @@ func (s Symptom) formerNames() []Name {
 	if s.Diagnosed() == anomaly.StaleRead { // 850a38b5 and earlier need the role of the node to call a read stale
 		names = append(names, Name{Check: s.Check.Name, Kind: string(anomaly.MissedWrite)})
 	}
+	if former := formerTreeKinds[s.Kind]; former != "" && s.Check.Name == checklist.Trees {
+		names = append(names, Name{Check: checklist.Trees, Kind: former})
+	}
 	if s.Kind == liveness.RefusedWrites { // b8737008 and earlier do not tell these apart
 		names = append(names, Name{Check: checklist.Availability, Kind: string(liveness.NoCommit)})
 	}
@@ -143,6 +146,12 @@ func (s Symptom) formerNames() []Name {
 		}
 	}
 	return names
+}
+
+// formerTreeKinds has the kinds under which fc7734f1 and earlier report the anomalies of the workload trees.
+var formerTreeKinds = map[string]string{
+	"applied-twice": "wrong-reply", "lost-write": "wrong-reply", "missed-write": "wrong-reply", "stale-state": "wrong-reply",
+	"phantom-failure": "wrong-reply", "reapplied-retry": "wrong-retry",
 }
 
 // shortRustKind returns the kind that 770ae26e and earlier have given to a panic of Rust, whose path counted among its eight words. It

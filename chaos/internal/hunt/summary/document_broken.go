@@ -92,7 +92,7 @@ func bothEnds(reason string) string {
 // gistOf returns the likeliest cause, and the lines of the story that tell most.
 func gistOf(d diagnosis.Diagnosis) (gist document.OnConsole) {
 	if len(d.Causes) > 0 {
-		gist = append(gist, document.Say("cause", "Likely: "+d.Causes[0].String()))
+		gist = append(gist, document.Say("cause", d.Blame()))
 	}
 	return append(gist, document.Lines{Label: "where", Lines: d.Places})
 }

@@ -39,13 +39,13 @@ func (t *Trace) MissOf(v Violation) (m loss.Miss, isMiss bool) {
 		return m, false
 	}
 
-	m.Write = t.writeOf(m.Proof)
+	m.Write = t.WriteOf(m.Proof)
 	isRegister := isRead(m.Wrong) || m.Wrong.Kind == linearizability.CAS
 	return m, isRegister
 }
 
-// writeOf returns the write whose value a read has returned. For any other operation, it returns that operation.
-func (t *Trace) writeOf(read operation) operation {
+// WriteOf returns the write whose value a read has returned. For any other operation, it returns that operation.
+func (t *Trace) WriteOf(read operation) operation {
 	if !isRead(read) || read.Got == nil {
 		return read
 	}
@@ -136,7 +136,7 @@ func (t *Trace) inherited(m loss.Miss) bool {
 			return false
 		}
 
-		later := t.writeOf(read)
+		later := t.WriteOf(read)
 		return m.Proof.Before(&later) && t.StatusAfter(later).Term == t.StatusBefore(m.Write).Term
 	})
 }
@@ -209,7 +209,7 @@ func (t *Trace) atCurrentState(op operation) bool {
 	elected := t.LeaderAt(op.Call).At
 	return op.Swapped || slices.ContainsFunc(t.Operations, func(read operation) bool {
 		earlier := read.Call > elected && read.Before(&op) && t.Server(read) == t.Server(op)
-		return earlier && isRead(read) && read.Got != nil && t.writeOf(read).Call > elected
+		return earlier && isRead(read) && read.Got != nil && t.WriteOf(read).Call > elected
 	})
 }
 

@@ -3,6 +3,11 @@
 package checklist
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
 	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/internal/harness/monitoring"
 )
@@ -37,6 +42,11 @@ const (
 
 // Function returns the name of the check that fails if a function of the workload stops working.
 func Function(name string) string { return "the function " + name + " keeps working" }
+
+func isOfFunction(check string) bool {
+	words := strings.Fields(check)
+	return len(words) > 2 && check == Function(words[2])
+}
 
 // The values of verdict.Class.
 const (
@@ -77,6 +87,17 @@ type Check struct {
 
 // All returns the table.
 func All() []Check { return all }
+
+// HeadlineOfCheck says what a failed check has found, if its violation has no more precise name. Of a checker that a test brings along,
+// the lab knows only the name.
+func HeadlineOfCheck(name string) string {
+	for _, other := range Others {
+		if other.Headline != "" && (slices.Contains(other.Names, name) || other.Names[0] == Function("NAME") && isOfFunction(name)) {
+			return other.Headline
+		}
+	}
+	return cmp.Or(Named(name).Headline, fmt.Sprintf("The history violates %q.", name))
+}
 
 // Named returns the row of a check. A check without a row is one of safety.
 func Named(name string) Check {
@@ -135,10 +156,12 @@ var all = []Check{
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
 	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: anomaly.Crashed,
+		Headline: "A node exited unexpectedly.",
 		FailsIf: "a node exits unexpectedly, even if a restart policy brings it back; " +
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
-		FailsIf: "the run leaves containers or processes behind"},
+		Headline: "The run left containers or processes behind.",
+		FailsIf:  "the run leaves containers or processes behind"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: anomaly.Stalled,
 		Headline: "The system did not serve its clients in time.",
 		FailsIf: "a connected majority breaks the rule of progress: for longer than the time limit, it has no " +

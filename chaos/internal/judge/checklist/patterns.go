@@ -3,6 +3,7 @@ package checklist
 import (
 	"cmp"
 	"maps"
+	"strings"
 
 	"raftlab/linearizability"
 )
@@ -10,7 +11,7 @@ import (
 // Headlines maps each pattern of a violation to a headline, which says what a client saw.
 var Headlines = map[linearizability.Pattern]string{
 	linearizability.NeverWritten:     "A read returned a value that was never written.",
-	linearizability.PhantomFailure:   "An operation that had failed took effect.",
+	linearizability.PhantomFailure:   "A rejected write took effect.",
 	linearizability.FutureRead:       "A read returned a value before it was written.",
 	linearizability.StaleRead:        "A stale read returned an old value.",
 	linearizability.LostWrite:        "A read missed an acknowledged write.",
@@ -20,6 +21,15 @@ var Headlines = map[linearizability.Pattern]string{
 	linearizability.Unordered:        "No order of the operations explains the replies.",
 
 	"diverged":         "The nodes did not converge.",
+	"applied-twice":    "A write was applied twice.",
+	"reapplied-retry":  "A retried write was applied twice.",
+	"missed-write":     "A reply missed an acknowledged write, which is lost or was not yet visible.",
+	"stale-state":      "A stale read returned older data than its log index.",
+	"older-state":      "A node served an older state than before (non-monotonic read).",
+	"wrong-reply":      "A reply contradicts the writes before its log index.",
+	"wrong-index":      "A reply has no log index, or one that contradicts the order of the operations.",
+	"wrong-retry":      "A retry did not get the reply of its first attempt.",
+	"stuck-stream":     "A watch stayed open although it got no more events.",
 	"missed-event":     "A watcher missed an event.",
 	"repeated-event":   "A stream went back in time.",
 	"old-gap":          "A stream restarted at an old position.",
@@ -60,7 +70,24 @@ var Anomalies = map[string]string{
 
 // HeadlineOf returns the headline for a pattern of violations, or nothing.
 func HeadlineOf(pattern linearizability.Pattern) string {
-	return cmp.Or(Headlines[pattern], plainPatterns[string(pattern)])
+	anyOrder := strings.TrimSuffix(strings.TrimSuffix(string(pattern), "-realtime"), "-process") // the order that a cycle needs
+	return cmp.Or(Headlines[pattern], plainPatterns[anyOrder], furtherPatterns[pattern])
+}
+
+// FailedRequest is the pattern of a request that a node had to serve.
+const FailedRequest linearizability.Pattern = "failed-request"
+
+// furtherPatterns are those of the checks "log order" and "guarantees". They are no part of the name of a finding.
+var furtherPatterns = map[linearizability.Pattern]string{
+	FailedRequest: "A request failed although the cluster was available.",
+
+	linearizability.Pattern(linearizability.UniqueIndexes): "A write has two log indexes, or shares one with another write.",
+	linearizability.Pattern(linearizability.OneTerm):       "Two replies disagree about the terms in the log.",
+	linearizability.Pattern(linearizability.ReplayEqual):   "A reply contradicts the writes before its log index.",
+	linearizability.Pattern(linearizability.RealTime):      "A later operation has an older log index.",
+	linearizability.Pattern(linearizability.LogsAgree):     "Two logs have different entries at the same index.",
+	linearizability.Pattern(linearizability.LogComplete):   "An acknowledged write is missing from a log.",
+	linearizability.Pattern(linearizability.LogFounded):    "A log has a write that was rejected, or that no client sent.",
 }
 
 // plainPatterns are those of the other workloads, and the anomalies of transactions by their formal names.
@@ -71,7 +98,9 @@ var plainPatterns = map[string]string{
 	"duplicate-element": "A read returned one element twice.",
 	"duplicate-id":      "Two operations returned the same id.",
 	"missing-id":        "An operation succeeded without an id.",
+	"lost-update":       "A counter missed an acknowledged addition (lost update or stale read).",
 	"extra-update":      "A counter is higher than its updates explain.",
+	"wrong-sum":         "A counter has a value that no additions explain.",
 	"negative-balance":  "An account has a negative balance.",
 	"nil-balance":       "An account has no balance.",
 	"wrong-accounts":    "A read returned the wrong set of accounts.",

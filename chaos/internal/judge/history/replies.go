@@ -24,7 +24,8 @@ func logOrder(rec *record.Record, clientsSaw verdict.Verdict) check.Report {
 	c.Reason = humanize.Printable(c.Reason)
 	c.Attach = func(r *verdict.Result) { r.LogOrder = order }
 	for _, v := range order.Violations {
-		c.Moments = append(c.Moments, verdict.Moment{Check: checklist.LogOrder, Key: v.Key, Sentence: v.Sentence, Operations: v.Operations})
+		c.Moments = append(c.Moments, verdict.Moment{Check: checklist.LogOrder, Key: v.Key, Pattern: linearizability.Pattern(v.Rule),
+			Sentence: v.Sentence, Operations: v.Operations})
 	}
 	c.Moments = timed(rec, c.Moments)
 	return c
@@ -54,7 +55,8 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw v
 	return c
 }
 
-// ServerErrors fails if a node replied with an internal error. The other checks treat the outcome of this operation as unknown.
+// ServerErrors fails if a node replied with an internal error, or a client library broke its rules.
+// The other checks treat the outcome of this operation as unknown.
 func ServerErrors(rec *record.Record) check.Report {
 	ops := rec.History.Operations
 	c := check.Passing(len(ops), "replies to "+humanize.Count(len(ops), "operation"))
@@ -64,6 +66,9 @@ func ServerErrors(rec *record.Record) check.Report {
 	}
 
 	describe := func(op linearizability.Operation) string {
+		if op.Trail != nil && op.Trail.IsToBlame {
+			return fmt.Sprintf("%s (operation #%d)", op.Error, op.ID)
+		}
 		return fmt.Sprintf("%s replied to the %s of key %s (operation #%d) with the error %s", rec.AnsweredBy(op), op.Kind, op.Key, op.ID, op.Error)
 	}
 	kinds := map[string]string{}

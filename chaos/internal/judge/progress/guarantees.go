@@ -41,10 +41,12 @@ func Guarantees(rec *record.Record, model *duty.Model) check.Report {
 		return c
 	}
 
-	c = c.Fails(humanize.Printable(breaches[0].reason))
-	c.During = breaches[0].Interval
+	first := breaches[0]
+	c = c.Fails(humanize.Printable(first.reason))
+	c.During = first.Interval
 	if c.During != intervals.Always {
-		c.Moments = []verdict.Moment{{Check: checklist.Guarantees, At: c.During.To, Sentence: c.Reason}}
+		c.Moments = []verdict.Moment{{Check: checklist.Guarantees, At: c.During.To, Sentence: c.Reason, Pattern: first.pattern,
+			Operations: first.operations}}
 	}
 	return c
 }
@@ -59,7 +61,14 @@ type guarantees struct {
 // breach is a violation of a guarantee.
 type breach struct {
 	control.Interval
-	reason string
+	reason     string
+	pattern    linearizability.Pattern // may be empty
+	operations []int64
+}
+
+// failure returns the breach of some failed tries.
+func (g *guarantees) failure(tries duty.Load) breach {
+	return breach{tries.During(), g.describeFailure(tries), checklist.FailedRequest, []int64{tries[len(tries)-1].ID}}
 }
 
 // patientTimeout is the operation timeout in which a client that knows all nodes gets past those that hang.
@@ -136,7 +145,7 @@ func (g *guarantees) failures(owed duty.Load) (breaches []breach) {
 		open[service] = tries
 		hasLasted := len(tries) >= liveness.AbnormalTries && tries.End()-tries[0].Call > g.rec.Guarantees.ServesWithin
 		if g.isVirtual || hasLasted {
-			breaches = append(breaches, breach{tries.During(), g.describeFailure(tries)})
+			breaches = append(breaches, g.failure(tries))
 		}
 	}
 	return breaches
@@ -177,7 +186,7 @@ func (g *guarantees) refusedHandovers(owed duty.Load) (breaches []breach) {
 	for _, op := range owed {
 		isRefused := op.Outcome == linearizability.Failed && op.Marks.Handover
 		if isRefused && op.Return-op.Call < heldMin {
-			breaches = append(breaches, breach{duty.Load{op}.During(), g.describeFailure(duty.Load{op})})
+			breaches = append(breaches, g.failure(duty.Load{op}))
 		}
 	}
 	return breaches
@@ -192,7 +201,7 @@ func (g *guarantees) anomalies() (breaches []breach) {
 
 	for _, text := range texts {
 		if text != "" {
-			breaches = append(breaches, breach{intervals.Always, text})
+			breaches = append(breaches, breach{Interval: intervals.Always, reason: text})
 		}
 	}
 	return breaches
@@ -234,7 +243,7 @@ func (g *guarantees) lateExpiries() (breaches []breach) {
 		if lived > allowed {
 			reason := fmt.Sprintf("%s still had the key %s at %v (operation #%d), although the cluster had been committing for %v since its last renewal; "+
 				"its TTL is %v", op.Node, op.Key, humanize.Duration(op.Call), op.ID, humanize.Duration(lived), ttls[op.Key])
-			breaches = append(breaches, breach{since, reason})
+			breaches = append(breaches, breach{since, reason, "late-expiry", []int64{op.ID}})
 		}
 	}
 	return breaches

@@ -26,6 +26,7 @@ func (r Run) diagnose(v verdict.Violation) diagnosis.Diagnosis {
 	told := diagnosis.Violation{
 		Symptom: cmp.Or(v.Diagnosed(), checklist.Named(v.Check.Name).Symptom), At: m.At, Key: m.Key, Explanation: m.Explanation,
 		Node: m.Node, Logged: m.Line, Function: v.Function, Exit: r.exitOf(v), Stall: r.stallOf(v), Reason: cmp.Or(m.Sentence, v.Check.Reason),
+		IsWait: v.Check.Is(verdict.Waiting, verdict.Recovery),
 	}
 	return diagnosis.Explain(r.diagnosed(), told)
 }
@@ -36,7 +37,7 @@ func (r Run) toldFor(v verdict.Violation) verdict.Violation {
 	lacksReport := v.Check.Name == verdict.PanicsCheck && v.Moment.Line == "" && first.Line == ""
 	for _, other := range r.Violations() {
 		sharesPositions := v.Check.Name == checklist.LogOrder && other.Check.Name == string(monitoring.OneLeaderPerTerm) && other.Moment.At > 0
-		if sharesPositions || lacksReport && other.Moment.Line != "" {
+		if sharesPositions || r.precedesFaults(other, v) || lacksReport && other.Moment.Line != "" {
 			return other
 		}
 	}
@@ -50,6 +51,15 @@ func (r Run) toldFor(v verdict.Violation) verdict.Violation {
 		v.Moment = first
 	}
 	return v
+}
+
+// precedesFaults reports whether a reply contradicted the log before any fault, and so before the lost write that v seems to be. The
+// replies alone can fit another order for a long time, and faults that came meanwhile have no part in the bug.
+func (r Run) precedesFaults(other, v verdict.Violation) bool {
+	m := other.Moment
+	contradictsLog := m.Check == checklist.LogOrder && m.Pattern == linearizability.Pattern(linearizability.ReplayEqual)
+	isEarlier := v.Check.Name == verdict.LinearizableCheck && 0 < m.At && m.At < v.Moment.At
+	return contradictsLog && isEarlier && len(r.faultsDuring(0, m.At)) == 0
 }
 
 // momentOfError returns the reply that the reason of one kind of server error names. The check has a moment only for its first error.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
@@ -31,7 +32,7 @@ func (r Run) StoryOf(v verdict.Violation) Story {
 		v.Moment = r.wrongReply(v)
 		s = r.violation(v)
 	case i < 0:
-		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
+		return Story{Headline: "The run found a violation, but its details are missing.", Lead: sentenced(r.Reason)}
 	case isLaterKind:
 		s = Story{Headline: momentHeadline(v.Moment), Lead: sentenced(v.Moment.Sentence), Facts: r.contradiction(v.Moment.Explanation)}
 	default:
@@ -68,14 +69,15 @@ func (r Run) firstMomentOf(check string) verdict.Moment {
 }
 
 func momentHeadline(m verdict.Moment) string {
-	return cmp.Or(checklist.HeadlineOf(m.Pattern), checkHeadline(m.Check))
+	return cmp.Or(checklist.HeadlineOf(m.Pattern), checklist.HeadlineOfCheck(m.Check))
 }
 
 // further returns a fact for each other violation in the history of registers. It also names the earliest violation if the headline is about
 // another check, because that is often the cause.
 func (r Run) further(headline verdict.Violation, others []verdict.Violation) (facts []Fact) {
 	for _, v := range others {
-		if v.Diagnosed() != "" {
+		isSameStaleRead := headline.Diagnosed() == anomaly.StaleRead && v.Diagnosed().Class() == anomaly.StaleRead // with the role of its node
+		if v.Diagnosed() != "" && !isSameStaleRead {
 			s := r.StoryOf(v)
 			facts = append(facts, Fact{Label: "also", Text: s.Headline + " " + s.Lead})
 		}
@@ -142,6 +144,30 @@ func (t *timeline) commands(all []fault.Execution) track {
 			}
 			t.titled("rect", executionText(e), append(t.place(e.From, e.To), "class", class, "y", y+3, "height", 14.0)...)
 			t.label(e.From, e.To, y+14, "onlane", e.Name+" · "+e.Node, true)
+		}
+		t.close("g")
+	}}
+}
+
+// disturbancesShownMax limits the marks in the track of a client library, which gets thousands in a run.
+const disturbancesShownMax = 400
+
+// disturbances returns the track that has what the lab did to the requests of a client library. Of those that lie too close together for
+// the chart, it marks the first.
+func (t *timeline) disturbances(ops []linearizability.Operation) track {
+	return track{name: "client faults", height: 26, draw: func(t *timeline, y float64) {
+		t.open("g", "clip-path", "url(#plot)")
+		var next time.Duration
+		for _, op := range ops {
+			if op.Call < next {
+				continue
+			}
+			next = op.Call + time.Duration(t.axis)/disturbancesShownMax
+
+			a := op.Trail.Attempts[slices.IndexFunc(op.Trail.Attempts, func(a linearizability.Attempt) bool { return a.Fault != "" })]
+			at := max(0, op.Call+a.After)
+			text := fmt.Sprintf("At %s, %s sends #%d to %s, and the lab %s.", clock(at), op.Trail.Library, op.ID, a.Node, a.Fault)
+			t.titled("rect", text, append(t.place(at, max(at, op.Return)), "class", "fault", "y", y+3, "height", 14.0)...)
 		}
 		t.close("g")
 	}}

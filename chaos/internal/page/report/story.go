@@ -190,12 +190,16 @@ func (r Run) failed(c verdict.Check) Story {
 		return s
 	}
 
-	s := Story{Headline: checkHeadline(c.Name), Lead: sentenced(c.Reason)}
+	first := r.firstMomentOf(c.Name)
+	first.Check = c.Name
+	s := Story{Headline: momentHeadline(first), Lead: sentenced(c.Reason)}
 	if c == r.Checks[0] {
+		if v := r.Evidence.Violation; v != nil {
+			s.Headline = cmp.Or(checklist.HeadlineOf(v.Pattern), s.Headline)
+		}
 		s.Headline = cmp.Or(anomalyHeadline(r.anomaly()), s.Headline)
 		s.Facts = r.lostObjects()
 		for _, k := range r.violatedObject() {
-			s.Headline = cmp.Or(checklist.HeadlineOf(k.Explanation.Pattern), s.Headline)
 			s.Facts = append(s.Facts, r.contradiction(*k.Explanation)...)
 		}
 	}

@@ -92,7 +92,7 @@ func TestAKeyThatDisappearsWhenAllNodesRestartIsNotBlamedOnAFailedDelete(t *test
 		m.add(op)
 	}
 	r := m.run(t)
-	if got, want := r.Story().Headline, "An operation that had failed took effect."; got != want {
+	if got, want := r.Story().Headline, "A rejected write took effect."; got != want {
 		t.Errorf("while n1 is isolated, the headline is %q, want %q", got, want)
 	}
 	if facts := r.Story().Facts; !slices.Contains(facts, Fact{Label: "client", Text: FailureHint}) {

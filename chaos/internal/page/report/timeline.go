@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
 // The size of the drawing, in SVG units. The page scales the drawing to the width of the window.
@@ -51,6 +52,10 @@ func (r Run) Timeline() template.HTML {
 	tracks := t.faults()
 	if all := r.executions(0, end); len(all) > 0 {
 		tracks = append(tracks, t.commands(all))
+	}
+	isDisturbed := func(op linearizability.Operation) bool { return op.Trail.IsDisturbed() }
+	if disturbed := sets.Filter(r.History.Operations, isDisturbed); len(disturbed) > 0 {
+		tracks = append(tracks, t.disturbances(disturbed))
 	}
 	tracks = append(tracks, t.lanes()...)
 	if r.LeaderKnown() {

@@ -34,13 +34,15 @@ func TellingLogs(d diagnosis.Diagnosis) document.Block {
 	return Logs(d)
 }
 
-// Causes returns the likely causes, and the hints. The console gets only the likeliest cause.
+// Causes returns the likely cause, or else the candidates, and the hints. Only pages have the evidence for each candidate.
 func Causes(d diagnosis.Diagnosis) (blocks []document.Block) {
-	for i, cause := range d.Causes {
-		if i == 0 {
-			blocks = append(blocks, document.Say("cause", "Likely: "+cause.String(), cause.Observation(), cause.Fix))
-		} else {
-			blocks = append(blocks, document.OnPages{document.Say("", "Or: "+cause.String(), cause.Observation(), cause.Fix)})
+	if len(d.Causes) == 1 {
+		blocks = append(blocks, document.Say("cause", d.Blame(), d.Causes[0].Observation(), d.Causes[0].Fix))
+	}
+	if len(d.Causes) > 1 {
+		blocks = append(blocks, document.Say("cause", d.Blame()))
+		for _, cause := range d.Causes {
+			blocks = append(blocks, document.OnPages{document.Say("", cause.String(), cause.Observation(), cause.Fix)})
 		}
 	}
 	return append(blocks, document.Say("hint", strings.Join(d.Hints, " ")))

@@ -35,7 +35,8 @@ func (b bug) because(seen string) Cause {
 	return Cause{Name: b.name, Bug: b.text, Source: b.source, Fix: b.fix, Seen: seen}
 }
 
-// rule says that a cause is likely if a violation has one of the symptoms, all clues of `with`, and none of `without`.
+// rule says that a cause is likely if a violation has one of the symptoms, all clues of `with`, and none of `without`. A rule
+// without symptoms fits any.
 type rule struct {
 	symptoms      []anomaly.Symptom
 	with, without anomaly.Clue
@@ -57,8 +58,13 @@ var (
 // rules is the table of causes. Each row needs a reply, a status or a message that shows the store breaking this rule of Raft. What the lab
 // has injected is no such observation: it may only rule a cause out.
 var rules = []rule{
-	{of(anomaly.DeposedRead), readsExpired, anomaly.ChangedMembers, unsafeLease, "it rejected reads later, while it still considered itself the leader"},
-	{of(anomaly.DeposedRead), 0, anomaly.ChangedMembers | anomaly.WrongClock, localRead, "it replied after a majority had moved on to a later term"},
+	{nil, hiddenAttempt, 0, forgottenAttempt, "no node had rejected that attempt"},
+	{nil, reusedKey, 0, forgottenKey, "both attempts had the same idempotency key"},
+	{nil, unkeyedRetry, 0, retryWithoutKey, "the executed attempts had no common idempotency key"},
+
+	{of(anomaly.DeposedRead), readsExpired, anomaly.ChangedMembers | outlastedTerm, unsafeLease, "it rejected reads later, while it still considered itself the leader"},
+	{of(anomaly.DeposedRead), 0, anomaly.ChangedMembers | anomaly.WrongClock | outlastedTerm | readsExpired, localRead,
+		"it replied after a majority had moved on to a later term"},
 	{of(anomaly.NewLeaderRead), hadWrite, otherDamage | readWhileCut, earlyRead,
 		"the leader had the write, but missed it before its term's first write"},
 	{of(anomaly.FollowerRead), 0, otherDamage, followerRead, "a follower missed the write, but returned it later in the same term"},
@@ -100,7 +106,8 @@ func (c *incident) likelyCauses() (causes []Cause, sightings []Line) {
 	}
 
 	for _, r := range rules {
-		fits := slices.Contains(r.symptoms, c.Symptom) && clues.Has(r.with) && clues&r.without == 0
+		hasSymptom := r.symptoms == nil || slices.Contains(r.symptoms, c.Symptom) && c.duplicate == nil
+		fits := hasSymptom && clues.Has(r.with) && clues&r.without == 0
 		isNamed := slices.ContainsFunc(causes, func(other Cause) bool { return other.Name == r.cause.name })
 		if !fits || isNamed || len(causes) == causesMax {
 			continue
@@ -133,6 +140,12 @@ var (
 		"Store the term with each pending write, and fail it if the applied entry's term differs."}
 	refusalAfterAppend = bug{"refusal-after-append", "A deposed leader rejects a write that is already in its log", "thesis §6.3",
 		"A successor may commit it. Return a distinct error, which the client reports as unknown."}
+	forgottenAttempt = bug{"forgotten-attempt", "The client reports a failure after an attempt of unknown outcome", "thesis §6.3",
+		"Once an attempt may have taken effect, only a success or an unknown outcome may follow."}
+	forgottenKey = bug{"forgotten-session", "The store does not recognize the retry of an applied write", "thesis §6.3",
+		"Keep each key's result in the state machine, and in its snapshots, until it expires."}
+	retryWithoutKey = bug{"retry-without-key", "The client repeats a write without its idempotency key", "thesis §6.3",
+		"Give each request that can write one key, and send it with every attempt."}
 )
 
 // Elections.

@@ -27,6 +27,12 @@ const (
 	readWhileCut                                              // the node with the wrong reply was cut off, so it has asked no new leader
 	refusedWhenDeposed                                        // the node that refused a write had led at the call, in a term that was over at the reply
 	otherDamage                                               // the run has different replicas, two leaders in a term, or a change of members
+	outlastedTerm                                             // the server of the wrong read may have learned of its successor before it replied
+
+	// What the attempts of the guilty write show.
+	hiddenAttempt // see hidesAttempt
+	reusedKey     // nodes executed it twice with one idempotency key
+	unkeyedRetry  // a library sent it again without the idempotency key of the attempt that had taken effect
 
 	// What the messages show: see messages.go.
 	readableMessages
@@ -68,15 +74,45 @@ func (c *incident) clues() anomaly.Clue {
 	if m := c.missed; m != nil {
 		all |= readsExpired.Given(c.refusedReadsAfter(m.Wrong)) | ackedAlone.Given(c.acknowledgedAlone(m.Write))
 		all |= missedOwnWrite.Given(c.missesOwnWrite(*m)) | hadWrite.Given(c.HadWrite(*m))
-		all |= readWhileCut.Given(c.cutThroughout(m.Wrong))
+		all |= readWhileCut.Given(c.cutThroughout(m.Wrong)) | outlastedTerm.Given(c.outlastedTerm(m.Wrong))
+	}
+	if c.duplicate != nil {
+		return c.cluesOfDuplicate(*c.duplicate)
 	}
 
 	write, isRefusal := c.RefusalOf(c.Violation.Violation)
-	all |= refusedWhenDeposed.Given(isRefusal && c.MayBeLogged(write) && c.Outdated(write))
+	all |= refusedWhenDeposed.Given(isRefusal && c.MayBeLogged(write) && c.Outdated(write) && !hidesAttempt(write))
+	all |= hiddenAttempt.Given(isRefusal && hidesAttempt(write))
 
 	_, _, hasRivals := c.rivals(c.At)
 	all |= otherDamage.Given(hasRivals || c.Divergence() != nil || all.Has(anomaly.ChangedMembers))
 	return all | readableMessages.Given(len(appendsOf(c.Traffic.Messages)) > 0)
+}
+
+// cluesOfDuplicate says who has failed to recognize a retry. Without a retry, the store has repeated the write by itself.
+func (c *incident) cluesOfDuplicate(write operation) anomaly.Clue {
+	if executed := write.Trail.Executed(); len(executed) > 1 {
+		hasOneKey := executed[0].Once != "" && executed[0].Once == executed[1].Once
+		return reusedKey.Given(hasOneKey) | unkeyedRetry.Given(!hasOneKey)
+	}
+	return reusedKey.Given(write.Once != "" && write.Attempts > 1 || c.Pattern == "reapplied-retry")
+}
+
+// outlastedTerm reports whether a read at a deposed leader may have gone through the log: it ended only when the node could have learned of
+// its successor. That is ruled out for a store that answers reads while it is cut off. A paused node may always have learned of it, but
+// its local state has no value of a later term.
+func (t *trace) outlastedTerm(read operation) bool {
+	term := t.StatusBefore(read).Term
+	healed := t.IsolatedUntil(read)
+	isLocalRead := func(op operation) bool { return isRead(op) && succeeded(op) && op.Return < t.IsolatedUntil(op) }
+
+	switch {
+	case slices.ContainsFunc(t.Operations, isLocalRead):
+		return false
+	case t.Happened(anomaly.Paused, t.Server(read), read.Call, read.Return):
+		return t.StatusBefore(t.WriteOf(read)).Term > term
+	}
+	return healed > 0 || t.StatusAfter(read).Term > term
 }
 
 func (c *incident) cluesOfFaults() (all anomaly.Clue) {

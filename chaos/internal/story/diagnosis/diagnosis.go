@@ -5,8 +5,9 @@
 //	}
 //
 // Package anomaly tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
-// lines that matter, and the likely causes. The story follows the victim: it begins at the first moment at which the record shows
-// something wrong, and tells what that node did and suffered. The title and the story say only what the record shows. The causes come from one table,
+// lines that matter, and the likely causes. The story follows the guilty operations through their attempts. It begins at the first
+// moment at which the record shows something wrong, and tells what the nodes concerned did and suffered.
+// The title and the story say only what the record shows. The causes come from one table,
 // which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
 // is worse than none.
 //
@@ -14,7 +15,8 @@
 // terms and indexes come from statuses that the lab asks for ten times a second. So a story can miss a leader that led only between two
 // calls.
 //
-// A likely cause needs a reply, a status, or in virtual time a message in JSON. Many findings have none, and so get no cause.
+// A likely cause needs a reply, a status, or in virtual time a message in JSON, that rules out the other causes. Without a status, only
+// the history and the timeline can show one. Many findings get no cause, and some get a hint with the candidates.
 package diagnosis
 
 import (
@@ -66,6 +68,8 @@ type Violation struct {
 	anomaly.Violation
 	Exit  *logs.Exit      // of the node, if the violation is that it ended by itself
 	Stall *liveness.Stall // nil unless the rule of progress has found the violation
+	// IsWait means that something did not happen in time, even if the record has no Stall.
+	IsWait bool
 
 	Node, Logged string // the line of a log that reports a bug, and its node; empty for the other violations
 	Function     string // tells a crash apart from others with the same message; may be empty
@@ -84,6 +88,22 @@ type Diagnosis struct {
 	Hints  []string         `json:"hints,omitempty"`
 
 	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
+}
+
+// Blame names the likely cause. If the record fits several, it lists them as candidates. It is empty without a cause.
+func (d Diagnosis) Blame() string {
+	switch len(d.Causes) {
+	case 0:
+		return ""
+	case 1:
+		return "Likely: " + d.Causes[0].String()
+	}
+
+	text := "Candidates:"
+	for i, cause := range d.Causes {
+		text += fmt.Sprintf(" (%d) %s", i+1, cause)
+	}
+	return text
 }
 
 // StoryLines returns the story as text.

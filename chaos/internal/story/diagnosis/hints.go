@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability/loss"
 )
 
 // hints says what the user can declare or add, so that the lab can tell more.
@@ -41,6 +42,15 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 			hints = append(hints, "Adding vote to the status would show whether a node voted twice.")
 		}
 	case hasCause:
+	case c.duplicate != nil && c.duplicate.Trail.Len() < 2:
+		hints = append(hints, "The client sent this write once, so a node has forwarded, proposed or applied it twice.")
+	case c.duplicate != nil:
+	case c.Symptom == anomaly.DeposedRead && c.missed != nil && c.outlastedTerm(c.missed.Wrong):
+		hints = append(hints, "The read ended only when its node could have learned of the new leader. Candidates: a read in the log got "+
+			"the result of another entry at its index, a waiting read survived the end of its term, or a lease lasted too long.")
+	case len(c.Reports) == 0 && c.missed != nil && c.followsElection(*c.missed):
+		hints = append(hints, "The read came right after an election. Candidates: the new leader serves reads before it knows what is "+
+			"committed, or it was elected without the write. A status with role and term would tell more.")
 	case c.Stall != nil && len(c.Reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
 		hints = append(hints, "A node has reported no status since it restarted. If it is just slow to start, raise --recovery.")
 	case c.Symptom == anomaly.RefusedWrite && c.isDescribed():
@@ -58,6 +68,11 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 		hints = append(hints, "Adding commit and last_index to the status would show whether a log loses a committed entry.")
 	}
 	return hints
+}
+
+func (t *trace) followsElection(m loss.Miss) bool {
+	_, isEarly := t.electionBefore(m)
+	return isEarly
 }
 
 // isSilentSinceRestart reports whether the last status of a node in a stall is older than a restart. A node that opens its port before

@@ -4,26 +4,19 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/record/logs"
-	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
-	"raftlab/linearizability"
 	"raftlab/linearizability/loss"
 )
 
-const (
-	lookBack      = 5 * time.Second // the length of a story whose beginning the record does not show
-	operationsMax = 3
-	valueMax      = 16
-	exchangeMax   = 160
-)
+// lookBack is the length of a story whose beginning the record does not show.
+const lookBack = 5 * time.Second
 
 // incident is a violation with what the record shows around it.
 type incident struct {
@@ -40,6 +33,11 @@ type incident struct {
 
 	places map[Line]string // the node of a proof
 
+	guilty      []operation   // that the story follows; empty if it is about a node, a log or a missed write
+	attempts    []weighedLine // of the operations among the proofs
+	isDisturbed bool          // the lab has done something to one of these attempts
+	duplicate   *operation    // nil unless a write has taken effect twice
+
 	missed *loss.Miss            // nil unless a reply has missed a write
 	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
 	rival  monitoring.Election   // the second leader of a term, if the story is about one
@@ -54,8 +52,14 @@ func newIncident(t *trace, v Violation) *incident {
 	c := &incident{trace: t, Violation: v, places: map[Line]string{}}
 	m, isMiss := t.MissOf(v.Violation)
 	refused, isRefusal := t.RefusalOf(v.Violation)
+	repeated, indexes, isDuplicate := t.DuplicateOf(v.Violation)
+	if isMiss && len(t.Reports) == 0 && v.Symptom == "" {
+		c.Symptom = t.inferSymptom(m)
+	}
 
 	switch {
+	case isDuplicate:
+		c.describeDuplicate(repeated, indexes)
 	case isMiss:
 		c.describeMiss(m)
 	case isRefusal:
@@ -78,7 +82,13 @@ func newIncident(t *trace, v Violation) *incident {
 	if len(c.proofs) == 0 || v.Symptom == anomaly.TwoVotes {
 		c.describeOther()
 	}
-	if slices.Contains(election, v.Symptom) {
+	if v.Pattern == "applied-twice" || v.Pattern == "reapplied-retry" { // the last operation is the guilty one
+		c.duplicate = new(c.ByID[v.Operations[len(v.Operations)-1]])
+	}
+	if v.Stall == nil && v.IsWait {
+		c.quoteRepeatedError()
+	}
+	if slices.Contains(election, v.Symptom) && !isDuplicate {
 		c.includeFirstLeader()
 	}
 	return c
@@ -101,19 +111,11 @@ func (c *incident) describeOther() {
 		return
 	}
 
-	for i, id := range c.Violation.Operations[:min(len(c.Violation.Operations), operationsMax)] {
-		op := c.ByID[id]
-		if i == 0 {
-			c.quoteExchange("the wrong reply", op)
-		}
-
-		switch {
-		case succeeded(op) && op.Index > 0:
-			c.proveOperation(op, fmt.Sprintf(", at index %d", op.Index))
-		case i > 0: // the sentence tells the first one
-			c.proveOperation(op, "")
-		}
+	if len(c.Violation.Operations) > 0 {
+		c.describeOperations()
+		return
 	}
+
 	c.prove(c.At, "", "%s", humanize.Shorten(c.Sentence, fault.QuotedMax))
 	c.beginWithRound(c.At, c.At-lookBack)
 }
@@ -145,7 +147,7 @@ func (c *incident) includeFirstLeader() {
 
 // prove adds a line that the story must have.
 func (c *incident) prove(at time.Duration, node, format string, args ...any) {
-	if len(c.proofs) == 0 {
+	if len(c.proofs)+len(c.guilty) == 0 {
 		c.window.From = at
 	}
 	c.beginAt(at)
@@ -166,6 +168,9 @@ func (c *incident) describeMiss(m loss.Miss) {
 	c.title = c.titleOfMiss(m)
 
 	c.proveOperation(m.Write, "")
+	if returned := c.WriteOf(m.Wrong); returned.ID != m.Wrong.ID && returned.Trail.Len() > 1 { // a retry may have written it again
+		c.proveOperation(returned, "")
+	}
 	if m.Proof.ID != m.Write.ID {
 		c.proveOperation(m.Proof, "")
 	}
@@ -178,7 +183,7 @@ func (c *incident) describeMiss(m loss.Miss) {
 		c.proveOperation(back, "")
 		c.window.To = violated // a fault in between has no part in it
 	}
-	if c.Symptom == anomaly.DeposedRead || c.Symptom == anomaly.DeposedWrite {
+	if isDeposed := c.Symptom == anomaly.DeposedRead || c.Symptom == anomaly.DeposedWrite; isDeposed && len(c.Reports) > 0 {
 		c.beginAt(c.LeaderAt(c.At).At - 1) // while the deposed leader was the latest
 		c.includeFirstLeader()
 	}
@@ -216,82 +221,4 @@ func (c *incident) titleOfMiss(m loss.Miss) string {
 		return "A later leader missed an acknowledged write"
 	}
 	return "An acknowledged write was not visible to a later operation"
-}
-
-// proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
-func (c *incident) proveOperation(op operation, remark string) {
-	node := c.Server(op)
-	before, after := c.StatusBefore(op), c.StatusAfter(op)
-	_, sampled := c.LastReport(node, end(op))
-
-	switch {
-	case op.Outcome == linearizability.Failed:
-		c.prove(op.Call, node, "%s receives %s, which fails", withRole(node, before), request(op))
-	case !succeeded(op):
-		c.prove(op.Call, node, "%s receives %s, whose outcome is unknown", withRole(node, before), request(op))
-	case before.Term == after.Term && before.Role == after.Role || c.CalledLeader(op) && isRead(op):
-		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
-	case sampled > op.Call+sampleLag || c.CalledLeader(op):
-		c.prove(op.Call, node, "%s receives %s", withRole(node, before), request(op))
-		fallthrough
-	default: // the samples do not show the role at the reply
-		c.prove(op.Return, node, "%s %s%s", node, answer(op), remark)
-	}
-	c.beginAt(op.Call)
-}
-
-// quoteExchange adds the raw request and reply of an operation, if the record has them, and the line that gave the reply its meaning.
-func (c *incident) quoteExchange(what string, op operation) {
-	e := op.Exchange
-	if e == nil {
-		return
-	}
-
-	c.details = append(c.details, fmt.Sprintf("%s: %s → %s", what, humanize.Shorten(e.Request, exchangeMax), humanize.Shorten(e.Reply, exchangeMax)))
-	if e.Line != "" {
-		c.details = append(c.details, "  classified by the line  "+humanize.Shorten(e.Line, exchangeMax))
-	}
-}
-
-func withRole(node string, status harness.Status) string {
-	switch {
-	case status.Role == "":
-		return node
-	case status.Term == 0:
-		return fmt.Sprintf("%s (%s)", node, status.Role)
-	}
-	return fmt.Sprintf("%s (%s, term %d)", node, status.Role, status.Term)
-}
-
-func request(op operation) string {
-	value := humanize.Shorten(op.Value, valueMax)
-	switch op.Kind {
-	case linearizability.Put:
-		return fmt.Sprintf("put %s = %s", op.Key, value)
-	case linearizability.CAS:
-		return fmt.Sprintf("cas %s from %s to %s", op.Key, humanize.Shorten(op.Expect, valueMax), value)
-	}
-	return strings.TrimSpace(fmt.Sprintf("%s %s %s", op.Kind, op.Key, value))
-}
-
-func answer(op operation) string {
-	switch {
-	case isRead(op) && op.Got == nil:
-		return "returns no value for " + request(op)
-	case op.Got != nil:
-		return "returns " + humanize.Shorten(*op.Got, valueMax) + " for " + request(op)
-	case op.Kind == linearizability.CAS && !op.Swapped:
-		return "rejects " + request(op)
-	}
-	return "acknowledges " + request(op)
-}
-
-func (c *incident) describeRefusal(write operation) {
-	node := c.Server(write)
-	c.title = "A rejected write took effect"
-	c.prove(write.Call, node, "%s receives %s", withRole(node, c.StatusBefore(write)), request(write))
-	c.prove(end(write), node, "the reply counts as a rejection, so the write must have no effect")
-	c.proveOperation(c.ByID[c.Violation.Operations[0]], ": wrong reply")
-	c.quoteExchange("the rejection", write)
-	c.quoteExchange("the wrong reply", c.ByID[c.Violation.Operations[0]])
 }

@@ -18,8 +18,7 @@ var logRules = map[monitoring.Rule]anomaly.Symptom{monitoring.VotePersistent: an
 
 // origin returns the earliest broken invariant before the violation, or else the incident itself.
 func (c *incident) origin() *incident {
-	isServerError := len(c.Violation.Operations) == 1 && c.ByID[c.Violation.Operations[0]].Bug
-	isWrongAnswer := len(c.Violation.Operations) > 0 && !isServerError && (c.Symptom == "" || c.Symptom == anomaly.Unordered)
+	isWrongAnswer := len(c.Violation.Operations) > 0 && !c.isServerError() && !c.IsWait && (c.Symptom == "" || c.Symptom == anomaly.Unordered)
 	if !isWrongAnswer && !slices.Contains(damage, c.Symptom) {
 		return c
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
@@ -48,7 +50,7 @@ func (c *incident) describeStall() {
 
 		c.prove(s.From, s.Follower, "the stall begins: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
-		if line, count := c.mostRepeated(); count >= anomaly.RepeatedMin {
+		if line, count := c.mostRepeatedInStall(); count > 0 {
 			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), logs.Gist(line.Text))
 		}
 		c.proveError()
@@ -68,7 +70,7 @@ func (c *incident) proveError() {
 	if c.Stall.Error == "" {
 		return
 	}
-	if repeated, _ := c.mostRepeated(); logs.WordsOf(repeated.node, repeated.Text) == c.Stall.Error {
+	if repeated, _ := c.mostRepeatedInStall(); logs.WordsOf(repeated.node, repeated.Text) == c.Stall.Error {
 		return
 	}
 
@@ -193,17 +195,42 @@ func statusText(s harness.Status) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s in term %d, %s", s.Role, s.Term, indexes), ", ")
 }
 
-// mostRepeated returns the first line of the shape that a connected node has logged most often during the stall. Errors of the network come
-// last, because a correct node logs them about each node that is down.
-func (c *incident) mostRepeated() (most rareLine, count int) {
+// mostRepeatedInStall is mostRepeated for the connected nodes.
+func (c *incident) mostRepeatedInStall() (most rareLine, count int) {
+	connected := sets.Filter(slices.Sorted(maps.Keys(c.Logs)), c.isStalled)
+	return c.mostRepeated(connected, c.stalledNodes(), control.Interval{From: c.Stall.From, To: c.stalledUntil()})
+}
+
+// quoteRepeatedError adds the error that a node kept logging during a wait without a record of its own, such as a failed request, or
+// nodes that did not converge after the last heal.
+func (c *incident) quoteRepeatedError() {
+	during := c.window
+	if c.At == 0 {
+		during = control.Interval{From: c.lastHeal(), To: anomaly.Never}
+	}
+
+	line, count := c.mostRepeated(slices.Sorted(maps.Keys(c.Logs)), c.victims(), during)
+	if count > 0 && isComplaint(line.Text) {
+		c.details = append(c.details, fmt.Sprintf("%s logs %s times: %s", line.node, humanize.Thousands(count), logs.Gist(line.Text)))
+	}
+}
+
+// complaintWords match a warning, or a line that tells of a failure without a level.
+var complaintWords = regexp.MustCompile(`(?i)\b(warn(ing)?|failed|cannot|unable to|err(or)?=)`)
+
+func isComplaint(line string) bool { return logs.IsError(line) || complaintWords.MatchString(line) }
+
+// mostRepeated returns the first line of a shape that one of the nodes has logged again and again, or the count 0. Errors come first, and
+// among them those of the stuck nodes. Errors of the network come last, because a correct node logs them about each node that is down.
+func (c *incident) mostRepeated(nodes, stuck []string, during control.Interval) (most rareLine, count int) {
 	var firsts []rareLine
 	counts := map[[2]string]int{}
 	countOf := func(l rareLine) int { return counts[[2]string{l.node, l.shape}] }
 
-	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
+	for _, node := range nodes {
 		for _, line := range c.Logs[node] {
-			outside := line.At != 0 && (line.At < c.Stall.From || line.At > c.stalledUntil())
-			if outside || line.Text == "" || !c.isStalled(node) {
+			outside := line.At != 0 && (line.At < during.From || line.At > during.To)
+			if outside || line.Text == "" {
 				continue
 			}
 
@@ -219,8 +246,14 @@ func (c *incident) mostRepeated() (most rareLine, count int) {
 	if len(firsts) == 0 {
 		return most, 0
 	}
+
+	isOfStuckNode := func(l rareLine) bool { return isComplaint(l.Text) && slices.Contains(stuck, l.node) }
 	most = slices.MinFunc(firsts, func(a, b rareLine) int {
-		return cmp.Or(logs.FalseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)), countOf(b)-countOf(a))
+		return cmp.Or(
+			logs.FalseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)),
+			logs.FalseFirst(!isOfStuckNode(a), !isOfStuckNode(b)),
+			logs.FalseFirst(!isComplaint(a.Text), !isComplaint(b.Text)),
+			countOf(b)-countOf(a))
 	})
 	return most, countOf(most)
 }

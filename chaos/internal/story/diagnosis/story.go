@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -22,7 +23,7 @@ const (
 	unprovenLinesMax = 12 // the same if none of the events shows the violation, so that most of them are harmless
 	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
 	repeatsToldMax   = 3  // of one series: its first line, and the last ones
-	omissionWidthMax = 90
+	omissionWidthMax = 88
 )
 
 // The room of a story on the console.
@@ -36,10 +37,11 @@ const (
 type weight int
 
 const (
-	earlier  weight = iota // a fault that was healed before the story begins
-	healing                // or a refused command
-	turning                // an election, a fault, or what another node than a victim did
-	decisive               // what a victim did and suffered, a step of the failed round, or one of few faults
+	earlier    weight = iota // a fault that was healed before the story begins
+	healing                  // or a refused command
+	turning                  // an election, a fault, or what another node than a victim did
+	decisive                 // what a victim did and suffered, a step of the failed round, or one of few faults
+	attempting               // a request of a guilty operation
 	proving
 )
 
@@ -83,7 +85,7 @@ func (c *incident) story() (lines []Line) {
 
 // weighedLines returns all lines with a time, the most important first.
 func (c *incident) weighedLines(victims []string) []weighedLine {
-	all := slices.Concat(folded(c.circumstances(victims)), c.voterLines(), c.positionLines())
+	all := slices.Concat(folded(c.circumstances(victims)), c.voterLines(), c.positionLines(), c.attempts)
 	for _, line := range c.proofs {
 		all = append(all, weighedLine{Line: line, weight: proving})
 	}
@@ -118,9 +120,22 @@ func (c *incident) evidence(victims []string) []string {
 		texts = append(texts, c.linkLines(victims)...)
 	}
 	if len(c.proofs) > 0 && c.window.To > 0 && !c.FaultBegan(0, c.window.To) {
-		texts = append(texts, "no fault was needed: the first violation came before any fault took effect")
+		texts = append(texts, c.withoutFaults())
 	}
 	return texts
+}
+
+// withoutFaults describes a violation that came before any fault of the cluster. What the lab does to a client's connections is a fault too.
+func (c *incident) withoutFaults() string {
+	disturbed := sets.Filter(c.Run.Operations, func(op operation) bool { return op.Call <= c.window.To && op.Trail.IsDisturbed() })
+	switch {
+	case c.isDisturbed:
+		return "no node had a fault yet: the lab had only disturbed the connections of " + disturbed[0].Trail.Library
+	case len(disturbed) > 0:
+		return fmt.Sprintf("no node had a fault yet; the lab had disturbed %s of %s, but not these",
+			humanize.Count(len(disturbed), "other call"), disturbed[0].Trail.Library)
+	}
+	return "no fault was needed: the first violation came before any fault took effect"
 }
 
 // Rows returns the rows that lines need on the console, where a long line wraps.
@@ -163,7 +178,7 @@ func (c *incident) distance(from, to time.Duration) time.Duration {
 	return nearest
 }
 
-// omission names the types of the faults that have no line, with their nodes.
+// omission names the types of the faults that have no line, with their nodes if these fit into its one line.
 func omission(omitted []weighedLine) (lines []Line) {
 	if len(omitted) == 0 {
 		return nil
@@ -176,20 +191,25 @@ func omission(omitted []weighedLine) (lines []Line) {
 		}
 	}
 
-	text := "not shown: " + humanize.Count(len(omitted), "more event")
-	separator := ", including "
+	var located, bare []string
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		text += separator + humanize.Faults([]string{name})
+		kind := humanize.Faults([]string{name})
+		bare = append(bare, kind)
 		if len(nodes[name]) > 0 {
-			text += " at " + humanize.List(slices.Sorted(slices.Values(nodes[name])))
+			kind += " at " + humanize.List(slices.Sorted(slices.Values(nodes[name])))
 		}
-		separator = "; "
+		located = append(located, kind)
 	}
 
-	for _, part := range humanize.Wrap(humanize.Printable("("+text+")"), omissionWidthMax) {
-		lines = append(lines, Line{Text: part})
+	text := "not shown: " + humanize.Count(len(omitted), "more event")
+	if len(nodes) > 0 {
+		kinds := strings.Join(located, "; ")
+		if text += ", including "; len(text+kinds) > omissionWidthMax {
+			kinds = strings.Join(bare, ", ")
+		}
+		text += kinds
 	}
-	return lines
+	return []Line{{Text: humanize.Printable("(" + humanize.ShortenWords(text, omissionWidthMax) + ")")}}
 }
 
 // circumstances returns the faults, the elections and the lives of the nodes until the violation. A round with a proof is told from its start, unless it has
@@ -219,7 +239,7 @@ func (c *incident) circumstances(victims []string) []weighedLine {
 // faultLines leaves out the faults without an effect, and the restarts that have a line among the lives.
 func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []weighedLine) {
 	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.IsIdle })
-	areFew := len(sets.Filter(events, func(e event) bool { return e.Name != "" })) <= faultsToldMax
+	areFew := len(sets.Filter(events, func(e event) bool { return e.Name != "" })) <= faultsToldMax && len(c.guilty) == 0
 	exposed := c.exposedSyncs()
 	overlap := slices.ContainsFunc(c.Rounds, hasStorm)
 	lasting := c.lasting(events, victims)

@@ -3,7 +3,8 @@
 #
 #   RAFTLAB=path/to/raftlab ./write.sh [PATTERN]
 #
-# The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here, except rejoined-*.
+# The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here, except rejoined-*,
+# story-read-* and story-counter-*.
 # It excused some that must fail: last-voter-with-leader, log-disk-before-fault, and those with `undeclared` in their names.
 # A line `real` is a run of the example store. A line `derived` copies a real run, and edits its record with the filter of jq that it states:
 # virtual time has no slow platform, no memory limit and no lab that fails.
@@ -20,6 +21,12 @@ cp -r example habits
 cp "$here/habits.go.txt" habits/server/habits.go
 sed -i 's/ListenAndServe(":"+port, nil)/ListenAndServe(":"+port, withHabits())/' habits/server/main.go
 sed -i '/^  exits:/d; /^  not-promised:/d' habits/docker-compose.yml
+
+# In this store, every read goes through the log.
+cp -r example logged
+cp "$here/logged.go.txt" logged/server/logged.go
+sed -i 's/n\.onGet)/n.onLoggedGet)/; s/return "", n\.write(ctx, e)/return "", asWrite(n.write(ctx, e))/' logged/server/api.go
+sed -i 's/^\told, exists := n\.data\[e\.Key\]$/&\n\tif e.Op == "get" {\n\t\treturn readResult{e.Key, old, exists}\n\t}/' logged/server/kv.go
 
 # The status of this store has no index, so the check "converged" does not apply.
 cp -r habits described
@@ -184,4 +191,6 @@ told() {
 told story-stale-read-of-unanswered-put 'STALE=3s,4s UNSURE=1' 'end 4s'
 told story-stale-read-before-faults STALE=1s,2s 'at 2s partition leader for 2s\nat 5s crash leader for 1s\nend 7s'
 told story-stale-read-and-panic 'STALE=1s,2s SAY=panic:_quokka' 'end 5s'
+record story-read-through-the-log deposed-leader --system logged --keys 1 --node-env MISTAKE=ack-by-index
+record story-counter-misses-an-addition deposed-leader --system example --workload counter --node-env MISTAKE=local-read
 told story-refusal-after-sigterm ON_TERM=deny 'at 1s crash leader signal=TERM for 2s\nend 4s'
