@@ -1,13 +1,16 @@
 package httpkv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -145,17 +148,62 @@ func (s *System) fieldOf(form request) string {
 	return "grpc"
 }
 
-// findMethods returns the first error of `method` for the requests that go to the port for clients.
+// findMethods returns the first mistake in the requests that go to the port for clients, or in the fields that are read from their replies.
 func (s *System) findMethods(ctx context.Context, endpoint string) error {
 	forms := s.forms()
 	if len(s.StatusPorts) > 0 && len(s.GRPC.Protos) == 0 {
 		delete(forms, "status")
 	}
 
+	methods := map[string][]grpc.Method{}
 	for _, field := range slices.Sorted(maps.Keys(forms)) {
 		for _, form := range forms[field] {
-			if _, err := s.method(ctx, endpoint, form); err != nil {
+			m, err := s.method(ctx, endpoint, form)
+			if err != nil {
 				return err
+			}
+			methods[field] = append(methods[field], m)
+		}
+	}
+
+	if err := s.checkPathNames(methods); err != nil {
+		return misfit{err}
+	}
+	return nil
+}
+
+var (
+	leadingNames = regexp.MustCompile(`^\w+(\.\w+)*`) // of a path
+	nameInText   = regexp.MustCompile(`"(\w+)":`)
+)
+
+// checkPathNames takes the methods by the fields of their requests.
+func (s *System) checkPathNames(methods map[string][]grpc.Method) error {
+	paths := map[string][]namedPath{
+		"get": {{"value", s.Paths.Value}}, "status": s.Paths.ofStatus(), "member": {{"voter", s.Paths.Voter}},
+		"register": {{"client-id", s.Paths.ClientID}},
+	}
+	for _, field := range slices.Sorted(maps.Keys(paths)) {
+		for _, p := range paths[field] {
+			names := leadingNames.FindString(p.path)
+			if names == "" || methods[field] == nil {
+				continue
+			}
+			if err := methods[field][0].CheckPath(strings.Split(names, ".")); err != nil {
+				return s.wrong(p.name, "%v", err)
+			}
+		}
+	}
+	return nil
+}
+
+// checkItemNames looks at texts such as "found":false. It allows the fields of all replies in the files, so that a user can delete
+// a request and keep its items.
+func (s *System) checkItemNames(schema grpc.Schema) error {
+	for _, it := range s.interpreter().items {
+		for _, name := range nameInText.FindAllStringSubmatch(it.written, -1) {
+			if err := schema.CheckName(name[1]); err != nil && it.status.isPositive() {
+				return s.wrong(string(it.meaning), "%v", err)
 			}
 		}
 	}
@@ -173,10 +221,11 @@ func (s *System) checkGRPC() error {
 		return nil
 	}
 
-	if _, err := s.GRPC.files(); err != nil {
+	schema, err := s.GRPC.files()
+	if err != nil {
 		return s.wrong("proto", "%v", err)
 	}
-	return s.findMethods(context.Background(), "")
+	return cmp.Or(s.findMethods(context.Background(), ""), s.checkItemNames(schema))
 }
 
 // call sends a request once, with the values of its placeholders. If the node may have received it, an error wraps attempt.ErrNoReply.

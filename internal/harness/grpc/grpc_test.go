@@ -198,6 +198,23 @@ func TestFilesAreReadAsProjectsKeepThem(t *testing.T) {
 	}
 }
 
+func TestTheNamesInAMapOrAWellKnownTypeAreNotChecked(t *testing.T) {
+	schema, err := grpc.ReadFiles(grpctest.Write(t, `import "google/protobuf/struct.proto";
+		message Inner { map<string, string> stats = 1; google.protobuf.Struct more = 2; } message M { Inner raft = 1; }
+		service KV { rpc Status(M) returns (M); }`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m := schema[0]
+	if err := errors.Join(m.CheckPath([]string{"raft", "stats", "term"}), m.CheckPath([]string{"raft", "more", "term"}), schema.CheckName("term")); err != nil {
+		t.Error(err)
+	}
+	if m.CheckPath([]string{"raft", "term"}) == nil {
+		t.Error("a field that Inner lacks was accepted")
+	}
+}
+
 func TestAnImportMayBeAnotherListedFile(t *testing.T) {
 	files := map[string]string{
 		"a/kv.proto": `syntax = "proto3"; import "m.proto"; service KV { rpc Get(M) returns (M); }`, "b/m.proto": `syntax = "proto3"; message M {}`,

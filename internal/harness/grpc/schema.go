@@ -118,14 +118,7 @@ var (
 func (m Method) explain(err error) error {
 	fields := fieldsBelow(m.Input(), map[protoreflect.FullName]bool{})
 	if parts := unknownField.FindStringSubmatch(err.Error()); parts != nil {
-		var known []string
-		for _, field := range fields {
-			known = sets.Union(known, []string{string(field.Name())})
-		}
-		if len(known) == 0 {
-			return fmt.Errorf("%s has no field %q; write {}", m.Input().Name(), parts[1])
-		}
-		return fmt.Errorf("%s has no field %q; %s", m.Input().Name(), parts[1], suggest.Hint(parts[1], sets.Except(known, parts[1:]), ""))
+		return noField(m.Input().Name(), parts[1], fields)
 	}
 
 	parts := invalidValue.FindStringSubmatch(err.Error())
@@ -139,6 +132,56 @@ func (m Method) explain(err error) error {
 		}
 	}
 	return fmt.Errorf("this is no %s: %w", m.Input().Name(), err)
+}
+
+// CheckPath returns an error unless the reply has a field with the first name, that field one with the second, and so on.
+func (m Method) CheckPath(names []string) error {
+	message := m.Output()
+	for _, name := range names {
+		field := message.Fields().ByName(protoreflect.Name(name))
+		if field == nil {
+			return noField(message.Name(), name, Fields(message))
+		}
+		if field.Message() == nil || field.IsList() || hasOwnNames(field) {
+			return nil
+		}
+		message = field.Message()
+	}
+	return nil
+}
+
+// CheckName returns an error if no reply can have a field with this name.
+func (s Schema) CheckName(name string) error {
+	var fields []protoreflect.FieldDescriptor
+	for _, m := range s {
+		fields = append(fields, fieldsBelow(m.Output(), map[protoreflect.FullName]bool{})...)
+	}
+
+	mayHaveName := func(field protoreflect.FieldDescriptor) bool {
+		return string(field.Name()) == name || hasOwnNames(field)
+	}
+	if slices.ContainsFunc(fields, mayHaveName) {
+		return nil
+	}
+	return noField("the reply", name, fields)
+}
+
+// hasOwnNames reports whether the JSON of a field can have names that are not in the schema.
+func hasOwnNames(field protoreflect.FieldDescriptor) bool {
+	return field.IsMap() || field.Message() != nil && field.Message().ParentFile().Package() == "google.protobuf"
+}
+
+func noField(message protoreflect.Name, name string, fields []protoreflect.FieldDescriptor) error {
+	var known []string
+	for _, field := range fields {
+		known = sets.Union(known, []string{string(field.Name())})
+	}
+
+	known = sets.Except(known, []string{name}) // it may exist at another level
+	if len(known) == 0 {
+		return fmt.Errorf("%s has no field %q, and no other", message, name)
+	}
+	return fmt.Errorf("%s has no field %q; %s", message, name, suggest.Hint(name, known, ""))
 }
 
 // Fields returns the fields of a message, in the order of their definitions.

@@ -69,7 +69,7 @@ func TestTheExampleStoreWithGRPC(t *testing.T) {
 			var fingerprints [2]string
 			for i := range fingerprints {
 				out := t.TempDir()
-				got := raftlab(t, "run "+scenario+" --backend virtual --seed 1 --out "+out)
+				got := raftlab(t, "run "+scenario+" --system . --backend virtual --seed 1 --out "+out)
 				if got.Code != verdict.ExitPass {
 					t.Fatalf("seed 1: %+v", got)
 				}

@@ -2,6 +2,7 @@
 package grpctest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net"
@@ -26,6 +27,7 @@ type Handler func(ctx context.Context, method string, request map[string]any) (r
 type Server struct {
 	Proto      string // the path of a file from Write
 	Handle     Handler
+	Address    string // by default, any port of the loopback interface
 	Reflection string // v1, v1alpha, or empty for none
 	Options    []grpc.ServerOption
 }
@@ -60,7 +62,7 @@ func (s Server) Start(t *testing.T) string {
 		grpc_reflection_v1alpha.RegisterServerReflectionServer(server, reflection.NewServer(options))
 	}
 
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", cmp.Or(s.Address, "127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
