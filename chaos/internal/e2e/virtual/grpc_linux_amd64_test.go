@@ -61,6 +61,7 @@ func TestTheExampleStoreWithGRPC(t *testing.T) {
 		t.Fatalf("init: %+v", got)
 	}
 	written := contentOf(t, filepath.Join(dir, "docker-compose.yml"))
+	written = strings.Replace(written, "nodes: n1,n2,n3", "nodes: n*", 1) // the variants have more
 	written = strings.Replace(written, "confirmed: [", `confirmed: ['add OK "result":"OK"', 'remove OK "result":"OK"', `, 1)
 	e2e.WriteFiles(t, dir, map[string]string{"docker-compose.yml": written + byMaintainer})
 
