@@ -21,6 +21,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
@@ -215,10 +216,7 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 		lines = strings.ReplaceAll(lines, " leave ", " remove ")
 	}
 
-	run, err := schedule.ParseSchedule(strings.NewReader(lines))
-	if err != nil {
-		panic(fmt.Sprintf("scenario %s: %v", s.Name, err))
-	}
+	run := s.parse(lines)
 	if s.held != "" && c.Virtual && c.Plans {
 		repetition := OfPlans(s.held).Schedule(seed, c)
 		event := repetition.Events[0]
@@ -230,6 +228,33 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	run.Seed = seed
 	run.Load = s.Load()
 	return c.CompleteChains(run)
+}
+
+// parsed has the schedule for each text of a named scenario. A hunt asks for it many times while it finds out what fits.
+var parsed sync.Map
+
+// parse returns a schedule that the caller may change.
+func (s Scenario) parse(lines string) schedule.Schedule {
+	if known, found := parsed.Load(lines); found {
+		return withOwnEvents(known.(schedule.Schedule))
+	}
+
+	run, err := schedule.ParseSchedule(strings.NewReader(lines))
+	if err != nil {
+		panic(fmt.Sprintf("scenario %s: %v", s.Name, err))
+	}
+	if s.Name != "" { // a hunt draws the others without end
+		parsed.Store(lines, withOwnEvents(run))
+	}
+	return run
+}
+
+func withOwnEvents(run schedule.Schedule) schedule.Schedule {
+	run.Events = slices.Clone(run.Events)
+	for i, e := range run.Events {
+		run.Events[i].Fault.Params = maps.Clone(e.Fault.Params)
+	}
+	return run
 }
 
 // chainLines has a line for each plan. A chain lasts as long as it needs, and delays those after it.

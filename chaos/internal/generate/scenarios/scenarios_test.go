@@ -81,3 +81,15 @@ func TestAStoreWithPreVoteGetsNoSequelThatWaitsForARival(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeOfAScheduleLeavesItsScenarioAsItIs(t *testing.T) {
+	scenario, _ := Named("power-outage")
+	want := scenario.Schedule(1, Cluster{}).String()
+
+	changed := scenario.Schedule(1, Cluster{})
+	changed.Events[0].Fault.Params["names"] = "posix"
+	changed.Events[1].For = 0
+	if got := scenario.Schedule(1, Cluster{}).String(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
