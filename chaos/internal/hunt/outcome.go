@@ -96,6 +96,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 
 		o.Asks = slices.ContainsFunc(o.Checks, verdict.Check.IsQuestion)
 		o.Result = o.DespiteOverload().WithoutQuestions()
+		o.dropFailoverAdvice()
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
 		o.Overloaded = o.Verdict != verdict.Pass && !exact && (!o.Overload.IsZero() || s.Overloaded())
 		o.Busy = waited && o.Overloaded
@@ -116,6 +117,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 
 	s.Lock()
 	defer s.Unlock()
+	s.Summary.FailedOver = s.Summary.FailedOver || o.hasFailedOver()
 	s.charge(&o)
 	s.noteExpense(&o)
 	return &o

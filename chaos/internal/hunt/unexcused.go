@@ -97,7 +97,7 @@ func (s *State) AddExamining(o *Outcome) {
 // addUndeclared takes in the fields of x-raftlab that a run lacks, whatever its verdict. The caller holds the lock.
 func (s *State) addUndeclared(o *Outcome) {
 	for _, missing := range o.Undeclared {
-		isOnlyOutage := missing.Field == "no-failover"
+		isOnlyOutage := missing.Field == declare.NoFailover
 		if isOnlyOutage && (o.Overloaded || slices.Contains(s.Summary.NotPromised, swarm.Availability)) {
 			continue
 		}

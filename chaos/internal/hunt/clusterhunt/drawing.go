@@ -166,10 +166,13 @@ func (s *drawing) add(o *hunt.Outcome) {
 	if o.Judged() {
 		s.addDrawn(o)
 	}
+	if o.Judged() || len(o.Symptoms) > 0 {
+		s.addFaults(o)
+	}
 	s.learn(o)
 }
 
-// addDrawn counts the workload and the faults of a judged run of a cluster.
+// addDrawn counts the workload and the extremes of a judged run of a cluster.
 func (s *drawing) addDrawn(o *hunt.Outcome) {
 	if name, _ := o.Options["workload"].(string); name != "" {
 		s.Summary.Workloads[name]++
@@ -181,7 +184,10 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 			s.Summary.Extremes[names[f.Number-1]]++
 		}
 	}
+}
 
+// addFaults counts the faults of a run that was judged, or that a finding has.
+func (s *drawing) addFaults(o *hunt.Outcome) {
 	skipped := sets.Filter(o.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Skipped })
 	for _, f := range append(o.Timeline().Injections, skipped...) {
 		n, drawn := s.Summary.Faults[string(f.Fault.Kind)]
@@ -190,7 +196,8 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 		}
 
 		background := swarm.Background(o.Run.Events[f.Number-1])
-		proven := f.Evidence.Outcome == fault.Verified && o.Recovered()
+		verified := f.Evidence.Outcome == fault.Verified
+		proven := verified && o.Judged() && o.Recovered()
 		switch {
 		case background && proven:
 			n.Background++
@@ -198,7 +205,7 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 			n.Proven++
 		case !background:
 			n.Unproven++
-			if f.Evidence.Outcome == fault.Verified {
+			if verified {
 				n.Unrecovered++
 			}
 		}

@@ -25,7 +25,7 @@ func TestTheFaultsOfAChainCountByTheirTypes(t *testing.T) {
 	o.Run.Events = []schedule.Event{{Fault: whole.Fault}}
 
 	d := drawing{State: &hunt.State{Summary: summary.Summary{Faults: map[string]summary.Injections{}}}}
-	d.addDrawn(&o)
+	d.addFaults(&o)
 	want := map[string]summary.Injections{"pause": {Proven: 1}, "partition": {Unproven: 1}}
 	if !maps.Equal(d.Summary.Faults, want) {
 		t.Errorf("got %v, want %v", d.Summary.Faults, want)

@@ -23,7 +23,7 @@ func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
 	o.Run.Events = []schedule.Event{{When: schedule.At(0), Fault: delay}}
 	d := drawing{State: &hunt.State{Summary: s}}
 	d.AddRun(&o)
-	d.addDrawn(&o)
+	d.addFaults(&o)
 	packed, err := d.Summary.Pack(2900)
 	if err == nil {
 		s, err = summary.Join(summary.Summary{}, [][]byte{packed}, t.TempDir(), nil)

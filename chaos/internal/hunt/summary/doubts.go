@@ -61,6 +61,8 @@ func (s *Summary) namedDoubts() []doubt {
 	doubts := s.callDoubts()
 	for _, missing := range s.Undeclared {
 		switch {
+		case missing.Field == declare.NoFailover:
+			doubts = append(doubts, s.outageDoubt(missing))
 		case missing.Why != "":
 			doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
 		case len(missing.Failing) > 1: // a single one has its line in its finding
@@ -84,6 +86,16 @@ func (s *Summary) namedDoubts() []doubt {
 		doubts = append(doubts, doubt{text: text, known: acceptingName("the scenario has no verdict", c.Name())})
 	}
 	return doubts
+}
+
+// outageDoubt is about a run in which no node took over. It offers the missing field only if no other run has refuted it.
+func (s *Summary) outageDoubt(missing declare.Missing) doubt {
+	if !s.FailedOver {
+		return doubt{text: missing.Why + "; no run showed a failover, so set --election if you require one", field: missing.Line()}
+	}
+
+	text := missing.Why + "; the system failed over in other runs, so set --election to have such a stall reported as a finding"
+	return doubt{text: text, known: acceptingName("an outage has no verdict", known.All)}
 }
 
 func (s *Summary) neverSucceeds(name string) bool {

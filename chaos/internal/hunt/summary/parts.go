@@ -219,6 +219,7 @@ func (s *Summary) join(part Summary) {
 	s.Interrupted = s.Interrupted || part.Interrupted
 	s.Uncompared = s.Uncompared || part.Uncompared
 	s.InferredLeader = s.InferredLeader || part.InferredLeader
+	s.FailedOver = s.FailedOver || part.FailedOver
 
 	s.Gaps = sets.Union(s.Gaps, part.Gaps)
 	s.NotChecked = sets.Union(s.NotChecked, part.NotChecked)

@@ -73,6 +73,7 @@ type Summary struct {
 
 	UncomparedRuns int  `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
 	InferredLeader bool `json:"inferred_leader,omitempty"` // see harness.Status.Inferred
+	FailedOver     bool `json:"failed_over,omitempty"`     // in some run, another node has taken over from the leader
 
 	CPU     CPU     `json:"cpu,omitzero"`
 	Proven  int     `json:"proven_faults"`
@@ -82,7 +83,7 @@ type Summary struct {
 	ExaminingTook time.Duration `json:"-"` // of the runs that CPU.Examining counts, in real time
 }
 
-// Injections counts the faults of one type in runs whose history was judged, with its final reads.
+// Injections counts the faults of one type in runs that were judged, or that a finding has. Proven needs the final reads too.
 type Injections struct {
 	Proven   int `json:"proven"`
 	Unproven int `json:"unproven,omitempty"`

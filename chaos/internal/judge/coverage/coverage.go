@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/judge/check"
 	"raftlab/chaos/internal/judge/duty"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/intervals"
 	"raftlab/internal/harness/control"
@@ -94,7 +95,7 @@ func Exercised(rec *record.Record, model *duty.Model) check.Report {
 		c = c.Inconclusive(strings.Join(reasons, "; "))
 	}
 	if v.fixed && !rec.NoFailover && !model.HoldsElections {
-		c.Reason += "; if the system has a fixed leader, use --no-failover (in Go, Pace: harness.Pace{NoFailover: true})"
+		c.Reason += declare.FixedLeaderAdvice
 	}
 	return c
 }

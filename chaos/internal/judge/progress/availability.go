@@ -171,11 +171,9 @@ func (a *availability) unlessUnjudged(c check.Report, tolerated []record.Excuse)
 		return c
 	}
 
-	reason := fmt.Sprintf("no write for %v although a majority was connected; the lab cannot tell whether this system fails over, "+
-		"so set --election to require a failover", humanize.Duration(owed))
-	missing := declare.Missing{Why: reason, Field: "no-failover", Value: `"true"`}
-	c.Lacks(missing)
-	return c.Inconclusive(reason + check.ToAccept("it does not", missing.Line()))
+	outage := fmt.Sprintf("no write for %v although a majority was connected", humanize.Duration(owed))
+	c.Lacks(declare.Missing{Why: outage, Field: declare.NoFailover, Value: `"true"`})
+	return c.Inconclusive(outage + declare.OutageAdvice)
 }
 
 // reasonOf adds to a stall the most frequent error that its clients got from connected nodes.

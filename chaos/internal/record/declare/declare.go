@@ -24,6 +24,16 @@ type Missing struct {
 // UnknownReplies is the only field below http. It has no items if no line settles the replies.
 const UnknownReplies = "unknown"
 
+// NoFailover is the field for a system in which no node takes over from a lost leader.
+const NoFailover = "no-failover"
+
+// The advice that a single run gives about NoFailover. A hunt leaves it out, because another run may show a failover.
+const (
+	OutageAdvice = "; the lab cannot tell whether this system fails over, so set --election to require a failover; " +
+		"if it does not, add this to x-raftlab: " + NoFailover + `: "true"`
+	FixedLeaderAdvice = "; if the system has a fixed leader, use --no-failover (in Go, Pace: harness.Pace{NoFailover: true})"
+)
+
 // Line returns the field for x-raftlab, or nothing.
 func (m Missing) Line() string {
 	if m.Field == UnknownReplies {
