@@ -60,6 +60,8 @@ type Hunt struct {
 	Runs      int           // largest number of drawn runs; 0 means no limit
 	CPU       time.Duration // of all runs after the first: see budget.go; 0 means no limit
 	UntilFail bool          // end after the first finding
+	// SaveInterval replaces the usual time after which the hunt of a cluster writes its summary again.
+	SaveInterval time.Duration
 
 	Until       huntlist.Until
 	DemandsList bool // see huntlist.List.Demanded

@@ -91,8 +91,8 @@ func (s *searcher) exceedsCount(run schedule.Schedule) bool {
 	return isCounted && s.crowdedRuns >= max(crowdedRunsMin, s.Runs/examiningParts)
 }
 
-// affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
-// stays for the findings that come later. The caller holds the lock.
+// affordsVariant is like affords for the repetition of a variant that is not the example. It gets only a part of the time that has passed,
+// so that the rest stays for the findings that come later. The caller holds the lock.
 func (s *searcher) affordsVariant(run cost, searchEnded bool) bool {
 	if searchEnded {
 		return s.fitsShare(run, s.CPU, s.Deadline)

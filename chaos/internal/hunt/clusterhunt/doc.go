@@ -10,9 +10,11 @@
 //   - Which finding is it? Package findings has the rule: one identity is one finding, with its variants below it (filing.go).
 //   - Does it count against the system? A wrong answer does at once, and a long wait only if it repeats (confirm.go).
 //
-// A new finding is examined in stages (examine.go). First come the cheap tries, which no finding is refused: a
-// repetition, a cut at the violation, and a run without faults. Then comes the long search for a smaller run, as far as the time allows
-// (package shrinking, shrink.go, cost.go). A title names only the faults and settings that these runs have shown to be needed.
+// A new finding is examined in stages (examine.go). No finding is refused a repetition and the cheap tries: a cut at the violation, and a
+// run without faults. Breadth comes next, so the hunt then runs nothing but its remaining scenarios, unless it ends with its first finding.
+// After them, each finding gets one long search for a smaller run, as far as the time allows (package shrinking, shrink.go, cost.go). Its
+// other variants are listed with their runs, and are not shrunk. A title names only the faults and settings that runs have shown to be
+// needed.
 //
 // # The budget
 //

@@ -54,6 +54,7 @@ func TestTheFirstRunBeginsNoSecondVariantAfterShrinkingHasReplacedItsFault(t *te
 
 	var said []string
 	runsOfList(t, failsAtRestart, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.UntilFail = true // so that no other scenario runs before the shrinking
 		h.Parallel = 1
 		h.Say = func(line string) { said = append(said, line) }
 	})

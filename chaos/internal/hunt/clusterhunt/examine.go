@@ -13,9 +13,10 @@ import (
 type stage int
 
 const (
-	cheapTries stage = iota // a repetition, a cut at the violation, and a run without faults
+	repetition stage = iota // the only stage for a variant that is not the example of its finding
+	cheapTries              // a cut at the violation, and a run without faults
 	longShrink
-	lastTries // only for an example: a repetition in virtual time, and other seeds
+	lastTries // a repetition in virtual time, and other seeds
 	ordinaryTries
 	complete
 )
@@ -40,11 +41,11 @@ func (s *searcher) variants() (all []*Variant) {
 	return all
 }
 
-// nextToExamine returns the most urgent variant, or nil. While the search goes on, the cheap tries and the other stages each get at most
-// half of the workers. The caller holds the lock.
+// nextToExamine returns the most urgent variant, or nil. While the search goes on, the stages up to the cheap tries get at most half of
+// the workers, and so do the later ones. The caller holds the lock.
 func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 	idle := slices.DeleteFunc(s.variants(), func(v *Variant) bool { return slices.Contains(s.examining, v) })
-	trying := slices.DeleteFunc(slices.Clone(s.examining), func(v *Variant) bool { return v.stage != cheapTries })
+	trying := slices.DeleteFunc(slices.Clone(s.examining), func(v *Variant) bool { return v.stage > cheapTries })
 	hasRoom := func(busy []*Variant) bool { return searchEnded || len(busy) < max(1, s.Workers/2) }
 
 	if i := slices.IndexFunc(idle, s.isUrgent); i >= 0 {
@@ -53,19 +54,26 @@ func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 		}
 		return idle[i]
 	}
-	if !hasRoom(s.examining) {
+	if !hasRoom(s.examining) || s.listComesFirst(searchEnded) {
 		return nil
 	}
 
 	slices.SortStableFunc(idle, longestFirst)
 	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
-	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(costOf(v.shown), searchEnded) }
-	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
+	unconfirmedVariant := func(v *Variant) bool {
+		return v.stage == repetition && !v.Confirmed() && s.affordsVariant(costOf(v.shown), searchEnded)
+	}
+	for _, wanted := range []func(*Variant) bool{unconfirmedVariant, unfinishedExample} { // a confirmed variant may be a better example
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
 			return idle[i]
 		}
 	}
 	return nil
+}
+
+// listComesFirst reports whether all but the urgent stages wait, because a scenario has not had its turn. The caller holds the lock.
+func (s *searcher) listComesFirst(searchEnded bool) bool {
+	return !searchEnded && !s.UntilFail && s.list != nil && s.list.hasWaiting()
 }
 
 // longestFirst gives the time for shrinking to the schedules that explain least as they are.
@@ -74,8 +82,10 @@ func longestFirst(a, b *Variant) int {
 	return size(b) - size(a)
 }
 
-// isUrgent reports whether a variant gets its cheap tries whatever they cost.
-func (s *searcher) isUrgent(v *Variant) bool { return v.stage == cheapTries && s.mayDecide(v) }
+// isUrgent reports whether a variant gets its next stage whatever that costs.
+func (s *searcher) isUrgent(v *Variant) bool {
+	return v.stage == repetition && s.mayDecide(v) || v.stage == cheapTries && s.isExample(v)
+}
 
 // mayDecide reports whether the verdict or the title of a finding can depend on this variant.
 func (s *searcher) mayDecide(v *Variant) bool {
@@ -84,8 +94,15 @@ func (s *searcher) mayDecide(v *Variant) bool {
 
 // examine does the next stage of a variant.
 func (s *searcher) examine(ctx context.Context, v *Variant) {
+	s.Lock()
+	runsBefore := s.Summary.Examining
+	s.Unlock()
+
 	var next stage
 	switch v.stage {
+	case repetition:
+		s.confirm(ctx, v)
+		next = cheapTries
 	case cheapTries:
 		next = s.tryCheaply(ctx, v)
 	case longShrink:
@@ -98,7 +115,9 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 		s.tryOrdinary(ctx, v)
 		next = complete
 	}
-	s.addWaits(ctx, v)
+	if next > cheapTries { // these tries may still replace its run
+		s.addWaits(ctx, v)
+	}
 
 	s.Lock()
 	defer s.Unlock()
@@ -106,31 +125,35 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 	s.examining = slices.DeleteFunc(s.examining, func(other *Variant) bool { return other == v })
 	s.merge()
 	s.saveRates(v)
-	s.save()
+	if s.Summary.Examining > runsBefore {
+		s.save()
+	}
 
 	if next == complete && s.UntilFail && v.Confirmed() {
 		s.End()
 	}
 }
 
-// tryCheaply finds out whether a variant repeats, and whether it needs its faults at all. It returns the next stage.
-func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
+// confirm finds out whether a variant repeats, unless its record proves that.
+func (s *searcher) confirm(ctx context.Context, v *Variant) {
 	s.Lock()
-	v.search = s.newReduction(v)
 	decides := s.mayDecide(v)
 	if s.isExample(v) {
 		s.Tell("reproducing and shrinking " + s.nameOf(v) + "; it stays in the summary if you press Ctrl-C")
 	}
 	s.Unlock()
 
-	proven := s.provesRepeat(v)
 	stopsOthers := v.needsQuietMachine() && !s.Space.Virtual
-	if !proven && (decides || !stopsOthers && s.affords(costOf(v.first))) {
+	if !s.provesRepeat(v) && (decides || !stopsOthers && s.affords(costOf(v.first))) {
 		s.repeat(ctx, v)
 	}
+}
 
+// tryCheaply finds out whether a variant needs its faults at all. It returns the next stage.
+func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.Lock()
-	repeats := proven || v.Repeated > 0
+	v.search = s.newReduction(v)
+	repeats := s.provesRepeat(v) || v.Repeated > 0
 	canShrink := len(v.first.Run.Events) > 0 || len(v.first.Run.Settings) > 0 || v.first.Run.Load.ValueSize > 0
 	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
 	s.Unlock()

@@ -98,7 +98,9 @@ func (s *searcher) filePart(o *hunt.Outcome, part findings.Part, examined *Varia
 		run.descendFrom(examined)
 	}
 	reason := humanize.Shorten(run.Reason, summary.LineMax)
-	if run.StormActions > 0 { // its faults do not tell where it belongs
+
+	// The likely cause decides where a run belongs if its faults say nothing, or if no finding has its symptom.
+	if run.StormActions > 0 || run.Safety && s.found.Find(part.Symptom) == nil {
 		hunt.Narrate(&run.Finding, run.failure)
 	}
 
@@ -129,7 +131,9 @@ func (s *searcher) filePart(o *hunt.Outcome, part findings.Part, examined *Varia
 func (s *searcher) keepVariant(v *Variant) {
 	v.first.Kept = true
 	v.Number = s.groupOf(v).Number
-	hunt.Narrate(&v.Finding, v.failure)
+	if v.Told == "" {
+		hunt.Narrate(&v.Finding, v.failure)
+	}
 	if s.Replay != nil && !v.OnlyOrdinary {
 		v.Ordinary = &summary.Ordinary{}
 	}
@@ -202,6 +206,7 @@ func (s *searcher) transfer(v *Variant, o *hunt.Outcome) {
 // takeOver lets the runs of another variant count for this one.
 func (v *Variant) takeOver(other *Variant) {
 	other.merged = true
+	v.hadLongSearch = v.hadLongSearch || other.hadLongSearch && other.Symptom == v.Symptom
 	v.Absorb(&other.Finding)
 }
 

@@ -71,6 +71,7 @@ func hunted(t *testing.T, s system, changes ...func(*hunt.Hunt, *swarm.Subject, 
 				return space, "", err
 			}}
 		h.Shard = withoutList
+		h.SaveInterval = 24 * time.Hour // the clock of the bubble would have the summary written all the time
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, change := range changes {
@@ -221,9 +222,13 @@ func TestTwoBugsThatFailTheSameCheckAreVariantsOfOneFinding(t *testing.T) {
 		subject.Only = []string{"crash", "partition", "pause"}
 	})
 
-	want := []string{"linearizable under partition", "linearizable under pause"}
-	if len(s.Findings) != 1 || !slices.Equal(titles(summary.Summary{Findings: s.Findings[0].AllVariants()}), want) {
-		t.Errorf("seed 1: want the variants %q:\n%s", want, s.Page())
+	hasOnly := func(kind, other string) bool {
+		return slices.ContainsFunc(s.Findings[0].AllVariants(), func(v *summary.Finding) bool {
+			return slices.Contains(v.Faults, kind) && !slices.Contains(v.Faults, other)
+		})
+	}
+	if len(s.Findings) != 1 || !hasOnly("pause", "partition") || !hasOnly("partition", "pause") {
+		t.Errorf("seed 1: want one finding with a variant for each bug:\n%s", s.Page())
 	}
 }
 
@@ -518,7 +523,8 @@ func TestABugOfOneFunctionHidesNoBugInOtherWorkloads(t *testing.T) {
 	}, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		subject.Workloads = []string{"registers", "watch", "versions"}
 	})
-	if len(s.Findings) != 1 || len(s.Findings[0].Variants) != 1 || s.Findings[0].Workload == s.Findings[0].Variants[0].Workload {
+	hasOtherWorkload := func(v *summary.Finding) bool { return v.Workload != s.Findings[0].Workload }
+	if len(s.Findings) != 1 || !slices.ContainsFunc(s.Findings[0].Variants, hasOtherWorkload) {
 		t.Errorf("seed 1: want a variant for each of the two workloads:\n%s", s.Page())
 	}
 }

@@ -2,6 +2,7 @@ package clusterhunt
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -83,13 +84,18 @@ func (l *list) named(name string) *row {
 }
 
 // isDone reports whether no scenario waits or runs.
-func (l *list) isDone() bool { return len(l.running)+len(l.ledger.Queue(ledger.ThroughList)) == 0 }
+func (l *list) isDone() bool { return len(l.running) == 0 && !l.hasWaiting() }
+
+func (l *list) hasWaiting() bool { return len(l.ledger.Queue(ledger.ThroughList)) > 0 }
+
+// anyLength is the limit for the planned length of a run in virtual time.
+const anyLength time.Duration = math.MaxInt64
 
 // waiting returns the first scenario that waits, and that is not planned for longer than `longest`, or nil.
 func (l *list) waiting(longest time.Duration) *row {
 	for _, waiting := range l.ledger.Queue(ledger.ThroughList) {
 		r := l.named(waiting.Name())
-		if l.runOf(r).Schedule.End <= longest {
+		if longest == anyLength || l.runOf(r).Schedule.End <= longest {
 			return r
 		}
 	}

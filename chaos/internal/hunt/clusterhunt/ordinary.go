@@ -15,8 +15,8 @@ import (
 // searchFirstMax limits the time for which awaitsSearch puts off the tries, so that a long hunt that is interrupted has had them.
 const searchFirstMax = 10 * time.Minute
 
-// awaitsSearch reports whether the tries of a variant wait: for the list, or because they would take the only worker from the search for
-// minutes. They do not wait if the end of the hunt depends on them. The caller holds the lock.
+// awaitsSearch reports whether the tries of a variant wait: for the last scenarios, or because they would take the only worker from the
+// search for minutes. They do not wait if the end of the hunt depends on them. The caller holds the lock.
 func (s *searcher) awaitsSearch(v *Variant, searchEnded bool) bool {
 	due := v.stage == ordinaryTries && v.Ordinary != nil
 	if !due || s.UntilFail || searchEnded {

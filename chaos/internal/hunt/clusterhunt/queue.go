@@ -2,7 +2,7 @@ package clusterhunt
 
 import (
 	"cmp"
-	"math"
+	"slices"
 	"time"
 
 	"raftlab/chaos/internal/generate/swarm"
@@ -28,7 +28,7 @@ type runKey struct {
 
 // nextRun returns false if this worker should start no further run.
 func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
-	longest := time.Duration(math.MaxInt64)
+	longest := anyLength
 	if !s.Space.Virtual {
 		longest = left - s.drawing.calm - shortest
 	}
@@ -72,6 +72,8 @@ func (s *searcher) isOpen(source swarm.Source, scenariosWait bool) bool {
 	switch {
 	case source == swarm.Scenarios:
 		return true
+	case scenariosWait && !s.UntilFail && slices.ContainsFunc(s.variants(), (*Variant).Confirmed):
+		return false // the shrinking of that finding waits for the list, and random runs would mostly show its bug again
 	case s.Until == huntlist.UntilList:
 		return source == swarm.Timed && s.needsSpare()
 	case source == swarm.Rounds:

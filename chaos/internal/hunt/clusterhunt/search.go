@@ -205,6 +205,7 @@ func (s *searcher) count(o *hunt.Outcome) {
 		lines = append(lines, reason)
 	}
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
+	s.merge()
 	s.Say(strings.Join(lines, "\n"+document.Indent))
 	s.Release(o)
 }

@@ -75,13 +75,23 @@ func (s *reduction) begin(ctx context.Context, repeats bool) stage {
 // shrink searches for a smaller run if, and as long as, the hunt can afford it. `raftlab shrink` can continue from the result.
 func (s *reduction) shrink(ctx context.Context) {
 	err := shrinking.ErrSpent
-	if s.affordsShrinking(s.variant, s.best) {
+	if s.affordsShrinking(s.variant, s.best) && s.claimLongSearch() {
 		err = s.driver.Reduce(ctx)
 	}
 
 	s.Lock()
 	defer s.Unlock()
 	s.conclude(ctx, err)
+}
+
+// claimLongSearch gives the variant the one long search of its finding. It returns false if an earlier example has had it.
+func (s *reduction) claimLongSearch() bool {
+	s.Lock()
+	defer s.Unlock()
+	v := s.variant
+	hasSearched := func(other *Variant) bool { return other.hadLongSearch }
+	v.hadLongSearch = !v.merged && !slices.ContainsFunc(s.groupOf(v).Variants, hasSearched)
+	return v.hadLongSearch
 }
 
 // conclude ends the search, which has stopped with this error. The caller holds the lock.

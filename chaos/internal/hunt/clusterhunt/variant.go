@@ -43,9 +43,10 @@ type Variant struct {
 
 	generation int // zero if the search has found it; see generationsMax
 
-	stage  stage
-	merged bool // another variant stands for it
-	search *reduction
+	stage         stage
+	merged        bool // another variant stands for it
+	search        *reduction
+	hadLongSearch bool
 }
 
 func (v *Variant) showsIn(o *hunt.Outcome) bool { return o.Shows(&v.Finding, v.failure) }

@@ -1,6 +1,7 @@
 package clusterhunt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -54,7 +55,7 @@ func (s *searcher) search(ctx context.Context) {
 		select {
 		case <-ended:
 			return
-		case <-time.After(saveInterval):
+		case <-time.After(cmp.Or(s.SaveInterval, saveInterval)):
 			s.Lock()
 			s.save()
 			s.Unlock()

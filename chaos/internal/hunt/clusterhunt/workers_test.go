@@ -89,6 +89,7 @@ func TestAHuntWithoutAFindingHasSavedItsRunsAfterAMinute(t *testing.T) {
 	var saved summary.Summary
 	var err error
 	hunted(t, healthy, func(h *hunt.Hunt, _ *swarm.Subject, interrupt context.CancelFunc) {
+		h.SaveInterval = 0
 		time.AfterFunc(time.Minute, func() {
 			saved, err = summary.Read(h.Dir)
 			interrupt()

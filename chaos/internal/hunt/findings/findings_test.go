@@ -310,3 +310,72 @@ func TestPanicsThatNetHTTPSwallowsInOneFunctionAreOneFindingWithTheirDamage(t *t
 		t.Errorf("got %q", got)
 	}
 }
+
+func causedBy(r *run, causes ...string) *run {
+	r.traits.Causes = causes
+	return r
+}
+
+func TestTwoSymptomsAreOneFindingOnlyIfTheirEvidenceLeavesTheSameCause(t *testing.T) {
+	const reusedIndex, earlyRead = "reused-index", "read-before-commit"
+	partitioned := func(causes ...string) *run { return causedBy(under(Proven, "partition"), causes...) }
+
+	for name, c := range map[string]struct {
+		first, second *run
+		want          []string
+	}{
+		"the same cause":      {partitioned(reusedIndex), partitioned(reusedIndex), []string{lost}},
+		"and fewer faults":    {causedBy(under(Proven, "partition", "crash"), reusedIndex), partitioned(reusedIndex), []string{stales}},
+		"but other faults":    {causedBy(under(Proven, "crash"), reusedIndex), partitioned(reusedIndex), []string{lost, stales}},
+		"another cause":       {partitioned(reusedIndex), partitioned(earlyRead), []string{lost, stales}},
+		"no cause":            {partitioned(), partitioned(), []string{lost, stales}},
+		"a cause of only one": {partitioned(reusedIndex), partitioned(), []string{lost, stales}},
+		"the same candidates": {partitioned(reusedIndex, earlyRead), partitioned(reusedIndex, earlyRead), []string{lost, stales}},
+	} {
+		var set Set[*run]
+		set.Add(Part{Symptom: lost}, c.first)
+		set.Add(Part{Symptom: stales}, c.second)
+
+		set.Merge()
+		if !slices.Equal(names(&set), c.want) {
+			t.Errorf("%s: the findings are %q, want %q", name, names(&set), c.want)
+		}
+	}
+}
+
+func TestAFindingWhoseShrinkingShowsTheCauseOfAnEarlierOneJoinsIt(t *testing.T) {
+	var set Set[*run]
+	first, second := causedBy(under(Proven, "partition"), "reused-index"), under(Proven, "partition")
+	set.Add(Part{Symptom: lost}, first)
+	set.Add(Part{Symptom: stales}, second)
+
+	causedBy(second, "reused-index")
+	if merged := set.Merge(); !slices.Equal(merged, []Merged[*run]{{second, first}}) {
+		t.Errorf("the findings are %q after %d merges, want only the first", names(&set), len(merged))
+	}
+}
+
+func TestTheStormsOfAFrequentBugKeepNoOtherVariantOut(t *testing.T) {
+	var set Set[*run]
+	set.Add(Part{}, under(Proven, "crash"))
+	for range 2 * VariantsMax {
+		set.Add(Part{}, &run{Traits{Status: Proven, Conditions: Conditions{Faults: []string{"chain"}}, Storm: true, Crowded: true}})
+	}
+
+	if _, placement := set.Add(Part{}, under(Proven, "pause")); placement != NewVariant || len(set.Findings[0].Variants) != VariantsMax+2 {
+		t.Errorf("the placement is %d, and the finding has %d variants", placement, len(set.Findings[0].Variants))
+	}
+}
+
+func TestAFullFindingTakesARunThatStandsForItsVariants(t *testing.T) {
+	var set Set[*run]
+	for i := range VariantsMax {
+		set.Add(Part{}, under(Proven, "pause", fmt.Sprint(i)))
+	}
+
+	set.Add(Part{}, under(Proven, "pause"))
+	set.Merge()
+	if got := len(set.Findings[0].Variants); got != 1 {
+		t.Errorf("the finding has %d variants, want one", got)
+	}
+}

@@ -8,7 +8,8 @@ import (
 	"raftlab/internal/sets"
 )
 
-// VariantsMax limits the variants of a confirmed finding, because each keeps the files of a run.
+// VariantsMax limits the variants of a confirmed finding, because each keeps the files of a run. Storms that are not shrunk have this limit
+// for themselves, so that those of a frequent bug keep no other bug out.
 const VariantsMax = 8
 
 // Set has the findings of a hunt, in the order in which they began. The zero value is empty.
@@ -44,11 +45,14 @@ func (f *Finding[V]) Covering(variant V, traits Traits) (covering V, found bool)
 	return covering, false
 }
 
-// hasRoomFor reports whether a run may become a variant. No limit keeps out a run that may change the verdict or become the example.
+// hasRoomFor reports whether a run may become a variant. No limit keeps out a run that may change the verdict, become the example, or
+// take the place of a variant.
 func (f *Finding[V]) hasRoomFor(run Traits) bool {
 	example := f.Example().Traits()
 	mayBeBetter := compare(run, example) < 0
-	return len(f.Variants) < VariantsMax || example.Status < Repeated || mayBeBetter
+	replacesOne := slices.ContainsFunc(f.Variants, func(v V) bool { return run.standsFor(v.Traits()) })
+	alike := sets.Filter(f.Variants, func(v V) bool { return v.Traits().Crowded == run.Crowded })
+	return len(alike) < VariantsMax || example.Status < Repeated || mayBeBetter || replacesOne
 }
 
 // Find returns the finding of a symptom, or nil.
@@ -77,6 +81,24 @@ func (s *Set[V]) explaining(symptom string) *Finding[V] {
 	return nil
 }
 
+// withSameCause returns a variant of another finding that has the same bug as a run with this symptom. A finding whose name says little
+// takes no other symptom in.
+func (s *Set[V]) withSameCause(symptom string, run Traits) (variant V, found bool) {
+	for _, f := range s.Findings {
+		saysLittle := f.Symptom == ReplicasDiffer || failure.Parse(f.Symptom).Diagnosed().Vague()
+		if f.Symptom == symptom || saysLittle {
+			continue
+		}
+
+		for _, other := range f.Ranked() {
+			if other.Traits().hasSameBug(run) {
+				return other, true
+			}
+		}
+	}
+	return variant, false
+}
+
 // Placement says what has become of a run.
 type Placement int
 
@@ -95,6 +117,9 @@ func (s *Set[V]) Add(part Part, run V) (V, Placement) {
 
 	f := s.Find(part.Symptom)
 	if f == nil {
+		if same, found := s.withSameCause(part.Symptom, run.Traits()); found {
+			return same, Covered
+		}
 		s.begin(part, run)
 		return run, NewFinding
 	}
@@ -120,9 +145,10 @@ func (s *Set[V]) begin(part Part, run V) *Finding[V] {
 // Merged is a variant that was removed, and the one that stands for it.
 type Merged[V Variant] struct{ Removed, Into V }
 
-// Merge removes each variant for which another one stands. Of two that stand for each other, the better example stays.
+// Merge removes each variant for which another one stands. Of two that stand for each other, the better example stays, or that of
+// the earlier finding.
 func (s *Set[V]) Merge() (merged []Merged[V]) {
-	for _, f := range slices.Clone(s.Findings) {
+	for _, f := range slices.Backward(slices.Clone(s.Findings)) {
 		for _, variant := range slices.Backward(f.Ranked()) {
 			if heir, found := s.heirOf(f, variant); found {
 				s.remove(f, variant)
@@ -149,7 +175,11 @@ func (s *Set[V]) heirOf(f *Finding[V], variant V) (heir V, found bool) {
 			}
 		}
 	}
-	return f.Covering(variant, variant.Traits())
+
+	if covering, found := f.Covering(variant, variant.Traits()); found {
+		return covering, true
+	}
+	return s.withSameCause(f.Symptom, variant.Traits())
 }
 
 func (f *Finding[V]) remove(variant V) {

@@ -97,6 +97,12 @@ func (t Traits) hasCauseOf(other Traits) bool {
 	return len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
 }
 
+// hasSameBug reports whether a variant stands for one with another symptom. A cause that is only one of several candidates proves nothing.
+func (t Traits) hasSameBug(other Traits) bool {
+	hasSameCause := len(t.Causes) == 1 && slices.Equal(t.Causes, other.Causes)
+	return hasSameCause && t.Status >= Repeated && t.standsFor(other)
+}
+
 // hasSameDamage reports whether a variant with a lost write stands for one in which only the replicas differ. It is chance whether a client
 // reads the damaged key.
 func (t Traits) hasSameDamage(other Traits) bool {
