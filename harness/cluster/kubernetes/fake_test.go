@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/harness"
@@ -243,11 +244,13 @@ func TestAnAgentThatHealsBelongsToNoContainer(t *testing.T) {
 }
 
 func TestOneFailedRequestDoesNotMeanThatAMachineIsOff(t *testing.T) {
-	calls := fakeKubectl(t, nil)
-	must(t, new(Cluster).awaitSilence(t.Context(), &node{name: "unsteady"})) // only the second request succeeds
-	if asked := strings.Count(calls(), "logs unsteady"); asked != 4 {
-		t.Errorf("awaitSilence returned after %d requests, want 4: the first one fails, the second succeeds, and two more fail", asked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		calls := fakeKubectl(t, nil)
+		must(t, new(Cluster).awaitSilence(t.Context(), &node{name: "unsteady"})) // only the second request succeeds
+		if asked := strings.Count(calls(), "logs unsteady"); asked != 4 {
+			t.Errorf("awaitSilence returned after %d requests, want 4: the first one fails, the second succeeds, and two more fail", asked)
+		}
+	})
 }
 
 // If the container of a node has ended, its agent starts when Kubernetes restarts the container, so the lab waits. On a machine

@@ -7,19 +7,28 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // followJob follows a Job. The shell commands `answers` replace kubectl. They are branches of a case statement for its arguments.
-func followJob(t *testing.T, answers string) (int, error) {
-	t.Helper()
-	return followJobUntil(t.Context(), t, answers)
-}
-
-// followJobUntil is like followJob, but the user interrupts the run when ctx ends.
-func followJobUntil(ctx context.Context, t *testing.T, answers string) (int, error) {
+// The pauses between the calls take no real time.
+func followJob(t *testing.T, answers string) (code int, err error) {
 	t.Helper()
 	replaceKubectl(t, answers)
-	return Job{Name: "lab"}.Follow(ctx, func(string) {})
+	synctest.Test(t, func(t *testing.T) { code, err = Job{Name: "lab"}.Follow(t.Context(), func(string) {}) })
+	return code, err
+}
+
+// followInterruptedJob is like followJob, but the user has interrupted the run.
+func followInterruptedJob(t *testing.T, answers string) (code int, err error) {
+	t.Helper()
+	replaceKubectl(t, answers)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		interrupt()
+		code, err = Job{Name: "lab"}.Follow(ctx, func(string) {})
+	})
+	return code, err
 }
 
 func replaceKubectl(t *testing.T, answers string) {
@@ -66,9 +75,7 @@ func TestARunWhosePodNeverStartsEndsWithAnError(t *testing.T) {
 }
 
 func TestAnInterruptDeletesTheJobAfterAnOutageOfTheAPIServer(t *testing.T) {
-	interrupted, interrupt := context.WithCancel(t.Context())
-	interrupt()
-	code, err := followJobUntil(interrupted, t, `
+	code, err := followInterruptedJob(t, `
 *"delete job"*) test "$(grep -c "delete job" calls)" -gt 2 && touch deleted;;
 *"get pods"*) if test -e deleted || test "$(grep -c "get pods" calls)" -gt 30; then echo "lab-1 Failed $(test -e deleted && echo 130 || echo 1)"; else echo "lab-1 Running "; fi;;`)
 	if code != 130 || err != nil {
@@ -77,9 +84,7 @@ func TestAnInterruptDeletesTheJobAfterAnOutageOfTheAPIServer(t *testing.T) {
 }
 
 func TestAnInterruptBeforeThePodStartsIsNoError(t *testing.T) {
-	interrupted, interrupt := context.WithCancel(t.Context())
-	interrupt()
-	_, err := followJobUntil(interrupted, t, `*range*name*) echo "lab-1 Pending ";; *"get job"*) echo "Error from server (NotFound)" >&2; exit 1;;`)
+	_, err := followInterruptedJob(t, `*range*name*) echo "lab-1 Pending ";; *"get job"*) echo "Error from server (NotFound)" >&2; exit 1;;`)
 	if !errors.Is(err, ErrPodDeleted) {
 		t.Errorf("Follow returned %v, want ErrPodDeleted", err)
 	}
