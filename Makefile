@@ -22,8 +22,17 @@ export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dw
 
 .PHONY: help recent-go lab build writable-prefix carried install package image image-mutant image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos no-table upgrade up down clean etcd bench soak
 
+# `make` lists these targets first, and in this order.
+FIRST_TARGETS := up down chaos test build install
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' -v first='$(FIRST_TARGETS)' ' \
+	  function show(target) { printf "make %-15s %s\n", target, about[target]; delete about[target] } \
+	  /^[a-z-]+:.*## / { about[$$1] = $$2; targets[++all] = $$1 } \
+	  END { \
+	    for (i = 1; i <= split(first, names, " "); i++) show(names[i]); \
+	    print ""; \
+	    for (i = 1; i <= all; i++) if (targets[i] in about) show(targets[i]) }' Makefile
 
 # Go before 1.21 rejects the version in go.mod as a syntax error. Later releases fetch that version, unless GOTOOLCHAIN is local.
 recent-go:
@@ -68,7 +77,7 @@ writable-prefix:
 	done
 
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
-	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes a few minutes."
+	@echo "raftlab embeds the binaries of the nodes. With empty caches, compiling them takes a few minutes."
 	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)"
 	@cp Dockerfile "$(CARRIED)/Dockerfile"
 	@set -e; processors="$(PROCESSORS)"; for arch in $$processors; do \
@@ -90,7 +99,7 @@ install: carried ## install raftlab and raftd, with the manual, man pages and sh
 	@umask 022; go run ./internal/host/carried/internal/manual "$(TARGET)/share/doc/raftlab"
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..."; VERSION overrides the release number
+package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..."; VERSION overrides the release number, and MAINTAINER the last commit's author
 	@internal/host/carried/package $(PLATFORMS)
 
 # The local Go compiles the binaries for the Docker daemon's platform, and Docker skips the Dockerfile's
@@ -123,7 +132,7 @@ test: ## run the short tests, without root or Docker; Go's cache skips unchanged
 	GOGC=400 go test -short -vet=off -p 4 -parallel 8 $(TESTFLAGS) ./...
 	@echo "PASS    the short tests; make test-all also runs the long ones"
 
-test-all: recent-go ## run every test once; needs root and Docker
+test-all: recent-go ## run every test once, and make chaos; needs root and Docker
 	@.ci/all
 
 # The race detector needs a C compiler. It covers the concurrent packages, including the long tests of raftd's request path.

@@ -61,6 +61,23 @@ func script(t *testing.T, dir, name, text string) string {
 	return dir
 }
 
+func TestMakeListsTheMainTargetsFirstAndEachTargetOnce(t *testing.T) {
+	said, err := makeInCopy(t, t.TempDir(), "--no-print-directory").Output()
+	if !regexp.MustCompile(`\Amake up +\w.*\nmake down +\w.*\nmake chaos +\w.*\nmake test +\w`).Match(said) {
+		t.Errorf("make ends with the error %v, and says:\n%s", err, said)
+	}
+
+	makefile, err := os.ReadFile(filepath.Join(clone, "Makefile"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, target := range regexp.MustCompile(`(?m)^([a-z-]+):.*## `).FindAllStringSubmatch(string(makefile), -1) {
+		if n := strings.Count("\n"+string(said), "\nmake "+target[1]+" "); n != 1 {
+			t.Errorf("make lists %s %d times", target[1], n)
+		}
+	}
+}
+
 func TestMakeSaysThatGoIsTooOld(t *testing.T) {
 	oldGo := script(t, t.TempDir(), "go", "[ $1 = version ] && echo go version go1.19.8 linux/amd64")
 	for _, target := range []string{"chaos", "test"} {
