@@ -128,7 +128,7 @@ func TestOneNodeHoldsTheFormatLevelUntilItRestartsWithoutTheFlag(t *testing.T) {
 }
 
 func TestOnlyTheLevelOfASupportedReleaseCanBeHeld(t *testing.T) {
-	for _, level := range []int{-1, int(format.Previous) - 1, int(format.Latest) + 1, 256 + int(format.Latest)} {
+	for _, level := range []int{-1, 0, int(format.Previous) - 1, int(format.Latest) + 1, 256 + int(format.Latest)} {
 		_, err := parseOptions([]string{"--hold-format-level", fmt.Sprint(level)}, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), "must be between") {
 			t.Errorf("the level %d gives the error %v", level, err)

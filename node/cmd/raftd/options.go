@@ -49,7 +49,8 @@ type options struct {
 	memory memorySize // 0 without --memory
 	heap   int64      // limit of the Go heap; 0 if there is none
 
-	heldLevel int // 0 without --hold-format-level
+	heldLevel  int  // 0 without --hold-format-level
+	holdsLevel bool // the flag is given
 
 	token, tokenFile            string
 	appTokenFile, readTokenFile string
@@ -194,6 +195,9 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 		if f.Name == "snapshot-entries" || f.Name == "snapshot-bytes" {
 			o.logGrows = false
 		}
+		if f.Name == "hold-format-level" {
+			o.holdsLevel = true
+		}
 	})
 	return o, o.validate()
 }
@@ -229,7 +233,7 @@ func (o *options) validate() error {
 	if _, ok := o.ordinalOf(o.advertise); o.statefulSet != "" && (!ok || o.data == "") {
 		return misused("--statefulset %s requires --data, and --advertise with the pod's name, such as %s-0.SERVICE:8000", o.statefulSet, o.statefulSet)
 	}
-	if o.heldLevel != 0 && (o.heldLevel < int(format.Previous) || o.heldLevel > int(format.Latest)) {
+	if o.holdsLevel && (o.heldLevel < int(format.Previous) || o.heldLevel > int(format.Latest)) {
 		return misused("--hold-format-level %d must be between %d (the previous release) and %d (this one)", o.heldLevel, format.Previous, format.Latest)
 	}
 	if o.notLeader != "forward" && o.notLeader != "redirect" {
