@@ -99,11 +99,26 @@ func putKey(s *session) error {
 	}
 	return s.request("KEY VALUE", 1, 2, func(ctx context.Context) error {
 		version, err := s.client.Put(ctx, s.operands[0], v)
+		if isRefusedForLock(err) {
+			return lockInTheWay("key " + strconv.Quote(s.operands[0]))
+		}
 		if err != nil || !s.json {
 			return err
 		}
 		return printJSON(s.stdout, shown{Key: s.operands[0], Version: version})
 	})
+}
+
+// isRefusedForLock reports whether a write had no effect because it would have replaced the key of a lock.
+func isRefusedForLock(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Code == "key_is_lock" && !e.Unknown
+}
+
+// lockInTheWay replaces the node's message for such a write, whose advice is for users of the HTTP API.
+func lockInTheWay(whichKey string) error {
+	return fmt.Errorf("%s belongs to a lock or an election, so the write was refused; "+
+		"wait until the lock is released, or break it with raftd delete KEY", whichKey)
 }
 
 // valueOf reads the standard input if the value is missing, or is - and not `literal`, as it is after --. A missing value may be a variable

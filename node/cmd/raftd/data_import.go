@@ -110,5 +110,18 @@ func (s *session) writeBatch(batch []client.Entry) error {
 	if client.OutcomeOf(err) == client.OK { // a lost result does not matter
 		return nil
 	}
+	if isRefusedForLock(err) {
+		return lockInTheWay(s.lockAmong(ctx, batch))
+	}
 	return err
+}
+
+// lockAmong names the first key of a batch that belongs to a lock. The lock may have been released by now.
+func (s *session) lockAmong(ctx context.Context, batch []client.Entry) string {
+	for _, e := range batch {
+		if stored, err := s.client.Get(ctx, e.Key); err == nil && stored.IsLock {
+			return fmt.Sprintf("key %q", e.Key)
+		}
+	}
+	return "one of the keys"
 }

@@ -66,6 +66,25 @@ func TestAnImportedExportListsLikeTheOriginalWithoutItsLocks(t *testing.T) {
 	}
 }
 
+func TestAWriteOntoAHeldLockGetsAdviceForTheCommandLine(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	m.ask(200, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, "Raft-Lock", "true", "If-None-Match", "*")
+	export := saved(t, `{"key":"free","value":"1"}`+"\n"+`{"key":"job/a","value":"2"}`+"\n")
+
+	advice := regexp.MustCompile(`^raftd: key "job/a" belongs to a lock .* raftd delete KEY\n$`)
+	for _, args := range [][]string{{"put", "job/a", "1"}, {"import", export}} {
+		var said strings.Builder
+		code := run(append(args, "--nodes", m.address, "--timeout", "1m"), &said, &said)
+		if code != exitFailure || !advice.MatchString(said.String()) {
+			t.Errorf("raftd %s exited with %d: %s", args[0], code, &said)
+		}
+	}
+
+	succeed(t, m, "delete", "job/a")
+	succeed(t, m, "import", export)
+}
+
 func TestAnExportIsTheSameHoweverItWasSaved(t *testing.T) {
 	const first, second = `{"key":"ä","version":7,"content_type":"text/plain","value":"a\r\nb"}`, `{"key":"b","base64":"/w==","ttl_ms":5000,"expires_in_ms":1}`
 	const lines = first + "\n" + second + "\n"
