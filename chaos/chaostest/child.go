@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	cores "raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/virtual/bubble"
@@ -45,8 +46,10 @@ func runChild(ctx context.Context, t *testing.T, out string, want chaos.Verdict,
 
 	arguments := []string{"-test.run=" + pattern(t.Name()), "-test.count=1", "-test.v"}
 	cmd := exec.CommandContext(ctx, self, append(arguments, ownFlags()...)...)
+	core, release := cores.LendCore()
+	defer release()
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", SeedVariable, seed), ScheduleVariable+"="+schedule,
-		bubble.OutVariable+"="+c.out, "GOMAXPROCS=1")
+		bubble.OutVariable+"="+c.out, "GOMAXPROCS=1", core)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = closingTime / 2
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	cores "raftlab/chaos/internal/child"
 	"raftlab/harness"
 	"raftlab/internal/virtual/bubble"
 )
@@ -105,6 +106,7 @@ func inBubble(ctx context.Context, t *testing.T, seed uint64, again string,
 
 	// With one processor, the order of events depends only on the seed.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer cores.StayOnCore()() // the nodes' processes take turns, and waking one on another core costs about as much as its turn
 	seedGlobalSource(int64(seed))
 	defer seedGlobalSource(time.Now().UnixNano())
 
