@@ -91,11 +91,9 @@ func unknown(program string, command []string) bool {
 func TestEveryScenarioFaultWorkloadAndSystemOfThePreviousReleaseIsStillKnown(t *testing.T) {
 	t.Parallel()
 	all, _, _ := strings.Cut(output(t, "", path(previous, "raftlab"), "list"), "\nBUGS")
-	scenarios, others, _ := strings.Cut(all, "\n\n")
-	var names []string
-	for line := range strings.Lines(scenarios) {
-		names = append(names, strings.Fields(line)[0])
-	}
+	_, others, _ := strings.Cut(all, "\n\n")
+	scenarios := output(t, "", path(previous, "raftlab"), "list", "scenarios")
+	names := regexp.MustCompile(`(?m)^\S+`).FindAllString(scenarios, -1)
 	for _, m := range regexp.MustCompile(`(?m)^        (.*)$`).FindAllStringSubmatch(others, -1) {
 		names = append(names, strings.Fields(m[1])...)
 	}

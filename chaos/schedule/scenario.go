@@ -224,7 +224,7 @@ func FindScenario(name string) (Scenario, error) {
 		known = append(known, s.Name)
 	}
 	return Scenario{}, fmt.Errorf("unknown %w %q; %s", ErrScenario, name,
-		suggest.Hint(name, known, "`"+ownname.Command()+" list` prints all scenarios"))
+		suggest.Hint(name, known, "`"+ownname.Command()+" list scenarios` prints them all"))
 }
 
 // ScheduleOn returns the schedule for a seed. If the scenario has random faults, `cannot` says which fault types the backend or the

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ func listed(t *testing.T, names ...string) string {
 
 func TestListGroupsTheScenariosBySubject(t *testing.T) {
 	all := listed(t)
-	for _, want := range []string{"reads deposed-leader new-leader-read paused-leader", "clocks clock-jump clock-skew clock-rate"} {
+	for _, want := range []string{"reads deposed-leader", "membership member-churn churn-and-crashes"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("raftlab list lacks %q: %s", want, all)
 		}
@@ -24,6 +25,26 @@ func TestListGroupsTheScenariosBySubject(t *testing.T) {
 
 	if got := listed(t, "reads"); !strings.Contains(got, "paused-leader") || strings.Contains(got, "figure-8") {
 		t.Errorf("raftlab list reads prints %s", got)
+	}
+}
+
+func TestListShowsAboutTwentyScenariosAndAllShowsTheRest(t *testing.T) {
+	first, _, _ := strings.Cut(listed(t), "FAULTS")
+	all := listed(t, "--all")
+
+	shown := 0
+	for _, s := range scenarios.Runnable() {
+		if strings.Contains(first, " "+s.Name+" ") {
+			shown++
+		}
+		if !strings.Contains(first, " "+s.Subject+" ") || !strings.Contains(all, " "+s.Name+" ") {
+			t.Errorf("raftlab list lacks the subject %s, or --all lacks %s", s.Subject, s.Name)
+		}
+	}
+
+	rest := fmt.Sprintf(" %d more;", len(scenarios.Runnable())-shown)
+	if shown < 18 || shown > 22 || !strings.Contains(first, rest) {
+		t.Errorf("raftlab list shows %d scenarios, want about 20 and %q: %s", shown, rest, first)
 	}
 }
 

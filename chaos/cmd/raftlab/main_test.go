@@ -139,7 +139,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run default .", nil, verdict.ExitUsage, "put one project directory before the scenarios"},
 		{"run ./shop default", nil, verdict.ExitUsage, `no such directory "./shop"`},
 		{"run . default --system etcd", nil, verdict.ExitUsage, "both select the system to test"},
-		{"run earthquake", nil, verdict.ExitUsage, "`raftlab list` prints all scenarios"},
+		{"run earthquake", nil, verdict.ExitUsage, "`raftlab list scenarios` prints them all"},
 		{"run --for 1s", nil, verdict.ExitUsage, "--for 1s must be from 5s"},
 		{"run kill-all --for 20s --dry-run", nil, verdict.ExitUsage, "has its own length"},
 		{"run default kill-leader --schedule x", nil, verdict.ExitUsage, "specify only one of scenarios"},
@@ -414,10 +414,10 @@ func TestTheVersionFlagPrintsTheSameAsTheCommand(t *testing.T) {
 	}
 }
 
-func TestListPrintsEveryNameWithinTwoScreens(t *testing.T) {
+func TestListFitsOnOneScreen(t *testing.T) {
 	got := call(t, "list")
-	if lines := strings.Count(got.stdout, "\n"); got.code != 0 || lines > 65 {
-		t.Errorf("raftlab list: exit code %d, want 0; %d lines, want at most 65", got.code, lines)
+	if lines := strings.Count(got.stdout, "\n"); got.code != 0 || lines > 50 {
+		t.Errorf("raftlab list: exit code %d, want 0; %d lines, want at most 50", got.code, lines)
 	}
 	for _, want := range []string{"default", "partition-leader", "disk-hang", "registers", "etcd", "raftlab list bugs"} {
 		if !strings.Contains(got.stdout, want) {

@@ -62,7 +62,7 @@ func (c *composer) fromScenario() (*draft, error) {
 		for _, s := range scenarios.Runnable() {
 			names = append(names, s.Name)
 		}
-		hint := suggest.Hint(c.Scenario, names, "`"+ownname.Command()+" list` prints all scenarios")
+		hint := suggest.Hint(c.Scenario, names, "`"+ownname.Command()+" list scenarios` prints them all")
 		return nil, usage("%w %q is not known; %s", schedule.ErrScenario, c.Scenario, hint)
 	}
 	if scenario.OnlyVirtual() && !c.Virtual() {

@@ -80,7 +80,7 @@ func Command(stdout io.Writer) *cobra.Command {
 			}
 			tests.scenarios = words
 			if len(words) == 0 {
-				return exit.Usage("name a scenario; `%s list` prints all scenarios", ownname.Command())
+				return exit.Usage("name a scenario; `%s list scenarios` prints them all", ownname.Command())
 			}
 			return tests.do(stdout, c.ErrOrStderr())
 		},

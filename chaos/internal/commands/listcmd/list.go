@@ -37,6 +37,13 @@ const (
 	bugsList      = "bugs"
 )
 
+// firstScenarios are those that `raftlab list` shows without arguments: at least one of each subject, and no two that are alike.
+var firstScenarios = []string{
+	"default", "no-faults", "everything", "partition-leader", "partition-minority", "one-way", "slow-link", "kill-leader", "kill-all",
+	"pause-leader", "rolling-restart", "member-churn", "churn-and-crashes", "lost-writes", "disk-full", "clock-jump", "deposed-leader",
+	"figure-8", "split-vote", "late-snapshot", "partial-partition",
+}
+
 // catalog is one table of `raftlab list`. The first row is the header, and the first cell of each other row is a name.
 type catalog struct {
 	name string
@@ -113,9 +120,9 @@ func Command(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list [NAME...]",
 		Short: "List scenarios, faults, workloads, systems and planted bugs",
-		Long: `Without arguments, prints only the names. Given a name or a whole list, it prints descriptions. It also explains the terms in a
-finding, such as its symptom or the actions in its schedule.`,
-		Example: `  raftlab list                          # all names
+		Long: `Without arguments, prints only names, and only the most common scenarios. Given a name or a whole list, it prints descriptions. It also
+explains the terms in a finding, such as its symptom or the actions in its schedule.`,
+		Example: `  raftlab list                          # the common names
   raftlab list scenarios                # describe a whole list
   raftlab list partition-leader delay   # describe a scenario and a fault
   raftlab list no-commit mute:b,need:b  # explain a symptom and a plan`,
@@ -135,7 +142,7 @@ finding, such as its symptom or the actions in its schedule.`,
 			return describe(stdout, slices.Concat(findingCatalogs(), lists), names)
 		},
 	}
-	c.Flags().BoolVar(&all, "all", false, "describe everything")
+	c.Flags().BoolVar(&all, "all", false, "describe everything, including the less common scenarios")
 	return c
 }
 
@@ -149,11 +156,16 @@ func printNames(stdout io.Writer, lists []catalog) error {
 	return err
 }
 
-// names returns the names by their subjects, or their number if there are many.
+// names returns the names, or their number if there are many. Of the scenarios, it returns the first ones by their subjects.
 func (c catalog) names() (text string) {
 	bySubject := map[string][]string{}
+	omitted := 0
 	for _, row := range c.rows[1:] {
 		subject := c.subjectOf(row)
+		if subject != "" && !slices.Contains(firstScenarios, row[0]) {
+			omitted++
+			continue
+		}
 		bySubject[subject] = append(bySubject[subject], row[0])
 	}
 
@@ -167,6 +179,10 @@ func (c catalog) names() (text string) {
 		default:
 			text += console.Paragraph(strings.Join(names, " "))
 		}
+	}
+
+	if omitted > 0 {
+		text += console.Paragraph(fmt.Sprintf("%d more; to print them, use %s list %s, or --all", omitted, ownname.Command(), c.name))
 	}
 	return text
 }
@@ -234,7 +250,7 @@ func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 	for _, plan := range plans {
 		table, err := explainedPlan(plan)
 		if err != nil {
-			advice := "`" + ownname.Command() + " list` prints all names"
+			advice := "`" + ownname.Command() + " list --all` prints all names"
 			if strings.ContainsAny(name, ":,+") {
 				advice = humanize.OneLine(err)
 			}
