@@ -14,6 +14,13 @@ import (
 	"raftlab/internal/testenv"
 )
 
+func TestReproduceNamesThePageOfAFindingWithoutAProgram(t *testing.T) {
+	got := callInClone("reproduce", "etcd-failed-fsync")
+	if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "findings/etcd-failed-fsync/README.md says how") {
+		t.Errorf("exit code %d: %s", got.code, got.stderr)
+	}
+}
+
 func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

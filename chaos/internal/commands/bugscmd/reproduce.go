@@ -31,8 +31,8 @@ func ReproduceCommand(stdout io.Writer) *cobra.Command {
 		Short: "Reproduce a bug that raftlab found in a public system",
 		Long: `Runs the standalone reproducer in harness/gallery/findings/FINDING, which needs Go but neither Docker nor raftlab. Exits with 1
 if any try shows the violation, and with 0 otherwise.`,
-		Example: `  raftlab reproduce                    # list the findings
-  raftlab reproduce etcd-failed-fsync`,
+		Example: `  raftlab reproduce                     # list the findings that have a Go program
+  raftlab reproduce hraft-stale-commit`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return exit.Usage("reproduce takes one finding, not %d", len(args))
@@ -59,8 +59,7 @@ if any try shows the violation, and with 0 otherwise.`,
 			}
 
 			if len(args) == 1 {
-				hint := suggest.Hint(args[0], names, "`"+ownname.Command()+" reproduce` lists all findings")
-				return exit.Usage("there is no finding %q; %s", args[0], hint)
+				return refuseFinding(gallery, args[0], names)
 			}
 			fmt.Fprintln(stdout, strings.Join(names, "\n"))
 			return nil
@@ -69,6 +68,17 @@ if any try shows the violation, and with 0 otherwise.`,
 
 	c.Flags().IntVar(&count, "count", 1, "number of tries")
 	return c
+}
+
+// refuseFinding explains why `name` is none of the findings that have a program.
+func refuseFinding(gallery, name string, withProgram []string) error {
+	page := filepath.Join(gallery, "findings", name, "README.md")
+	if _, err := os.Stat(page); err == nil {
+		return exit.Usage("the finding %s has no Go program; %s says how to reproduce it", name, page)
+	}
+
+	hint := suggest.Hint(name, withProgram, "`"+ownname.Command()+" reproduce` lists the findings that it can run")
+	return exit.Usage("there is no finding %q; %s", name, hint)
 }
 
 // Reproduce compiles the program in `dir`, and runs it `count` times. The exit code of the program is 1 if the violation

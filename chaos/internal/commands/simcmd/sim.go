@@ -67,9 +67,9 @@ By default, sim runs 1000 seeds. It stops at the first failure, prints the comma
 hasn't finished after a minute is UNKNOWN (exit code 2).
 
 Seeds that pass with --mutant are rerun without the bug. If no event differs, the bug is reported as not covered (exit code 2).`,
-		Example: `  raftlab sim --for 1m             # as many seeds as fit in a minute
-  raftlab sim --seed 7 --trace     # every event of one seed
-  raftlab sim --mutant local-read  # catch a planted bug`,
+		Example: `  raftlab sim --for 1m               # as many seeds as fit in a minute
+  raftlab sim --seed 7 --trace       # every event of one seed
+  raftlab sim --mutant no-log-check  # catch a planted bug`,
 		Args: cli.NoArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
 			err := InWorkingTree(c, stdout, func() error { return o.run(c, stdout) })
