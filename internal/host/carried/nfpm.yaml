@@ -2,10 +2,17 @@
 name: raftlab
 arch: ${ARCH}
 version: ${VERSION}
-maintainer: raftlab
+maintainer: ${MAINTAINER}
+section: devel
+priority: optional
 description: |
-  Tests replicated systems under faults, with a verdict
-  raftd, a key-value store that uses Raft, is included.
+  chaos testing lab and Raft key-value store
+  raftlab starts a cluster or a compose project, injects kills, pauses and
+  network partitions, and checks that the system stays linearizable and
+  recovers.
+
+  raftd, a replicated key-value store with an HTTP API, is included. Its
+  systemd unit is installed, but not enabled.
 contents:
   - src: ${ROOT}/bin
     dst: /usr/bin
@@ -28,3 +35,7 @@ contents:
 scripts:
   postinstall: node/deploy/systemd/postinstall
   preremove: node/deploy/systemd/preremove
+  postremove: node/deploy/systemd/postremove
+overrides:
+  deb:
+    suggests: [docker.io, docker-compose]
