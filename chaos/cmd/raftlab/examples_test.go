@@ -27,9 +27,9 @@ import (
 // No example finds Docker or Kubernetes. One that needs them, or that would take minutes, goes as far as its plan, or up to the
 // first thing that it lacks.
 type trial struct {
-	pattern string
+	pattern string // for the beginning of the example, after the word raftlab
 	files   string // a shell command that writes the files of the user; $CLONE is the source
-	flags   string // are appended
+	flags   string // are added
 	lacksGo bool
 	code    int
 	says    string
@@ -61,33 +61,33 @@ const (
 
 // trials is in the order in which the patterns are tried.
 var trials = []trial{
-	{pattern: `^make `, files: aClone, flags: "--dry-run", says: "raftlab run --suite all"},
+	{pattern: `make `, files: aClone, flags: "--dry-run", says: "raftlab run --suite all"},
 
-	{pattern: ` init --command`, files: aGoCommand, flags: "--write-only", says: "wrote"},
-	{pattern: ` init --`, files: threeDatabases, flags: "--write-only", says: "wrote"},
-	{pattern: ` init`, files: anApplication, flags: "--write-only", says: "wrote"},
-	{pattern: ` client-test`, files: aClient},
+	{pattern: `init --command`, files: aGoCommand, flags: "--write-only", says: "wrote"},
+	{pattern: `init --`, files: threeDatabases, flags: "--write-only", says: "wrote"},
+	{pattern: `init`, files: anApplication, flags: "--write-only", says: "wrote"},
+	{pattern: `client-test`, files: aClient},
 
-	{pattern: ` campaign run`, lacksGo: true, code: verdict.ExitEnvironment, says: "kill-leader"},
-	{pattern: ` campaign sim --kubernetes`, code: verdict.ExitUnknown, says: "kubectl is missing"},
-	{pattern: ` campaign sim`, flags: "--seeds 2"},
-	{pattern: ` sim --mutant| bugs `, code: verdict.ExitEnvironment, says: noClone},
-	{pattern: ` sim --for`, flags: "--for 1s"},
-	{pattern: ` reproduce \w`, files: aClone, lacksGo: true, code: verdict.ExitEnvironment, says: noGo},
-	{pattern: ` reproduce`, files: aClone, says: "hraft-"},
+	{pattern: `campaign run`, flags: "--kubernetes image", code: verdict.ExitEnvironment, says: "kubectl is missing"},
+	{pattern: `campaign sim --kubernetes`, code: verdict.ExitUnknown, says: "kubectl is missing"},
+	{pattern: `campaign sim`, flags: "--seeds 2"},
+	{pattern: `sim --mutant|bugs `, code: verdict.ExitEnvironment, says: noClone},
+	{pattern: `sim --for`, flags: "--for 1s"},
+	{pattern: `reproduce \w`, files: aClone, lacksGo: true, code: verdict.ExitEnvironment, says: noGo},
+	{pattern: `reproduce`, files: aClone, says: "hraft-"},
 
-	{pattern: ` run --project`, flags: "--system raftd --dry-run", says: "\nend "}, // only a running project shows that it is raftd
-	{pattern: ` (run|hunt) \. .*(application|compose project)`, files: anApplication, flags: "--dry-run", says: "\nend "},
-	{pattern: ` (run|hunt) `, files: aStore, flags: "--dry-run", says: "\nend "},
-	{pattern: ` fault `, code: verdict.ExitEnvironment, says: noDocker},
-	{pattern: ` doctor`, code: verdict.ExitEnvironment, says: "Nodes cannot run in containers"},
+	{pattern: `run --project`, flags: "--system raftd --dry-run", says: "\nend "}, // only a running project shows that it is raftd
+	{pattern: `(run|hunt) \. .*(application|compose project)`, files: anApplication, flags: "--dry-run", says: "\nend "},
+	{pattern: `(run|hunt) `, files: aStore, flags: "--dry-run", says: "\nend "},
+	{pattern: `fault `, code: verdict.ExitEnvironment, says: noDocker},
+	{pattern: `doctor`, code: verdict.ExitEnvironment, says: "Nodes cannot run in containers"},
 
-	{pattern: ` (replay|shrink) `, files: aFailedRun, lacksGo: true, code: verdict.ExitEnvironment, says: noGo},
-	{pattern: ` check runs/`, files: aFailedRun, code: verdict.ExitFail, says: "linearizable"},
-	{pattern: ` report --open| export `, files: aFailedRun},
-	{pattern: ` report shard`, files: twoShards, code: verdict.ExitFail},
-	{pattern: ` (check|report) `, files: histories},
-	{pattern: ` completion`, files: "mkdir -p .local/share/bash-completion/completions"},
+	{pattern: `(replay|shrink) `, files: aFailedRun, lacksGo: true, code: verdict.ExitEnvironment, says: noGo},
+	{pattern: `check runs/`, files: aFailedRun, code: verdict.ExitFail, says: "linearizable"},
+	{pattern: `report --open|export `, files: aFailedRun},
+	{pattern: `report shard`, files: twoShards, code: verdict.ExitFail},
+	{pattern: `(check|report) `, files: histories},
+	{pattern: `completion`, files: "mkdir -p .local/share/bash-completion/completions"},
 }
 
 // examplesInHelp returns each example of each command once, with its comment.
@@ -115,6 +115,7 @@ func TestEachExampleInTheHelpWorks(t *testing.T) {
 
 	for _, example := range examplesInHelp(t) {
 		t.Run(example, func(t *testing.T) {
+			t.Parallel()
 			line, _, _ := strings.Cut(example, " # ")
 			line = strings.ReplaceAll(line, "localhost:8000", node)
 
@@ -133,7 +134,10 @@ func TestEachExampleInTheHelpWorks(t *testing.T) {
 }
 
 func trialOf(example string) trial {
-	i := slices.IndexFunc(trials, func(tr trial) bool { return regexp.MustCompile(tr.pattern).MatchString(example) })
+	i := slices.IndexFunc(trials, func(tr trial) bool {
+		return
+		return regexp.MustCompile(`^(raftlab )?(` + tr.pattern + `)`).MatchString(example)
+	})
 	if i < 0 {
 		return trial{}
 	}
@@ -178,7 +182,13 @@ func (tr trial) shell(t *testing.T, line string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
 	line = strings.ReplaceAll(line, "~/", "./") // Go needs the real HOME for its caches
-	shell := exec.CommandContext(ctx, "sh", "-c", "exec "+line+" "+tr.flags)
+	line, passedOn, hasDashes := strings.Cut(line, " -- ")
+	line += " " + tr.flags
+	if hasDashes {
+		line += " -- " + passedOn
+	}
+
+	shell := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
 	shell.Dir = home
 	shell.Env = append(shell.Environ(), "PATH="+stubs+":"+os.Getenv("PATH"), "DOCKER_HOST=unix://no-engine", "MAKEFLAGS=")
 	return shell
