@@ -68,7 +68,7 @@ var trials = []trial{
 	{pattern: `init`, files: anApplication, flags: "--write-only", says: "wrote"},
 	{pattern: `client-test`, files: aClient},
 
-	{pattern: `campaign run`, flags: "--kubernetes image", code: verdict.ExitEnvironment, says: "kubectl is missing"},
+	{pattern: `campaign run`, flags: "--kubernetes image", code: verdict.ExitUnknown, says: "kubectl is missing"},
 	{pattern: `campaign sim --kubernetes`, code: verdict.ExitUnknown, says: "kubectl is missing"},
 	{pattern: `campaign sim`, flags: "--seeds 2"},
 	{pattern: `sim --mutant|bugs `, code: verdict.ExitEnvironment, says: noClone},
