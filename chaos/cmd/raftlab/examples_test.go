@@ -135,7 +135,6 @@ func TestEachExampleInTheHelpWorks(t *testing.T) {
 
 func trialOf(example string) trial {
 	i := slices.IndexFunc(trials, func(tr trial) bool {
-		return
 		return regexp.MustCompile(`^(raftlab )?(` + tr.pattern + `)`).MatchString(example)
 	})
 	if i < 0 {
