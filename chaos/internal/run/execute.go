@@ -18,7 +18,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*Rec
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	p := t.assemble(baseline, abort)
-	p.observer.Console.Interrupted = func() bool { return ctx.Err() != nil }
+	p.observer.Console.Interrupted = func() bool { return isInterrupted(ctx) }
 	r := new(record.Record)
 
 	// Start the system, begin the history, and let the load run until faults may begin.
@@ -51,6 +51,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*Rec
 	r.Faults = result.Faults
 	r.Overlaps = result.Overlaps
 	r.LimitReached = result.LimitReached
+	p.watcher.EndFaults()
 
 	// Read the state of the healed system.
 	if ctx.Err() == nil {

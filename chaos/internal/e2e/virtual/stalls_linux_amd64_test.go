@@ -119,6 +119,23 @@ func TestARunEndsSoonAfterItsVerdictIsCertain(t *testing.T) {
 	}
 }
 
+func TestARunEndsOnceItsStallIsProvenButNotBefore(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	for lasts, endsEarly := range map[time.Duration]bool{time.Hour: true, 8 * time.Second: false} {
+		store := changedStore(t, "if ownTerm && ", "if !isStuck() && ownTerm && ")
+		addToStore(t, store, fmt.Sprintf(`var due = time.Now().Add(8 * time.Second)
+			func isStuck() bool { return time.Since(due) > 0 && time.Since(due) < %d }`, lasts))
+
+		r := runOfLines(t, store, "at 200ms partition leader for 2s\nat 30s partition follower for 1s\nend 32s")
+		hasEndedEarly := r.Verdict == chaos.Fail && len(r.Stalls) > 0 && r.Speed.Virtual < 32*time.Second
+		if hasEndedEarly != endsEarly || !endsEarly && r.Verdict != chaos.Pass {
+			t.Errorf("seed 1, a stall of %v: got %s after %v: %s", lasts, r.Verdict, r.Speed.Virtual, r.Reason)
+		}
+	}
+}
+
 func TestAStallBeforeTheFirstFaultIsNotBlamedOnTheClient(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"raftlab/chaos/internal/record"
@@ -30,6 +31,8 @@ const (
 	lookEvery = 500*time.Millisecond + 617
 	// The pause between two calls of the judge doubles up to judgePauseMax.
 	judgePauseMax = 16 * time.Second
+	// judgePauseInStall replaces it while the judge may be about to prove a stall.
+	judgePauseInStall = 2 * time.Second
 
 	// lastLookMin is the time that the nodes of a decided run get to agree, and then for their final reads. These tell a lost write
 	// from a stale read.
@@ -52,7 +55,8 @@ type Watcher struct {
 	// KeepGoing turns the watcher off.
 	KeepGoing bool
 
-	undecided context.Context // nil unless Start has turned the watcher on
+	undecided   context.Context // nil unless Start has turned the watcher on
+	hasNoFaults atomic.Bool     // no further fault will be injected
 }
 
 // Start returns a context that ends at the decision. The function `stop` ends the watch, and returns the decision or nil.
@@ -80,16 +84,20 @@ func (w *Watcher) Start(ctx context.Context) (undecided context.Context, stop fu
 	}
 }
 
+// EndFaults says that the schedule is over.
+func (w *Watcher) EndFaults() { w.hasNoFaults.Store(true) }
+
 // IsDecided reports whether the context of Start has ended.
 func (w *Watcher) IsDecided() bool { return w.undecided != nil && w.undecided.Err() != nil }
 
 // await returns the decision, or nil when ctx ends.
 func (w *Watcher) await(ctx context.Context) *record.Decision {
 	var next time.Time // before which a sign of trouble doesn't call the judge again
+	var judged time.Time
 	pause := time.Second
 	gaveUp := false
 	for sleep.For(ctx, lookEvery) {
-		isDue := time.Now().After(next) && w.isTroubled()
+		isDue := time.Now().After(next) && w.isTroubled() || time.Since(judged) > judgePauseInStall && w.isStalled()
 		if !gaveUp && slices.ContainsFunc(w.Faults.Past(), gaveUpOnCluster) {
 			gaveUp = true
 			isDue = true
@@ -102,7 +110,8 @@ func (w *Watcher) await(ctx context.Context) *record.Decision {
 		if check != "" && ctx.Err() == nil {
 			return &record.Decision{At: w.Observer.Now(), Check: check}
 		}
-		next = time.Now().Add(pause)
+		judged = time.Now()
+		next = judged.Add(pause)
 		pause = min(2*pause, judgePauseMax)
 	}
 	return nil

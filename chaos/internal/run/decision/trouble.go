@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/run/active"
 	"raftlab/chaos/internal/run/live"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -39,6 +40,19 @@ func (w *Watcher) isTroubled() bool {
 // isFlooded reports whether a wait has used up its bound in messages. Each further second then costs more than the judge.
 func (w *Watcher) isFlooded() bool {
 	return slices.ContainsFunc(w.waits(), func(wait pending.Wait) bool { return w.Observer.Floods(wait, w.Pace.BoundOf(wait)) })
+}
+
+// isStalled reports whether the clients of the healed cluster have waited beyond a bound that is final, and still wait. The first measured
+// failover can raise that bound. In real time, the end of the run may still show that the machine was to blame.
+func (w *Watcher) isStalled() bool {
+	_, isVirtual := w.Observer.Cluster.(control.Exact)
+	isBoundFinal := w.Pace.Election() > 0 || w.hasNoFaults.Load()
+	if !isVirtual || !isBoundFinal || w.isUnderFault() {
+		return false
+	}
+
+	isOverdue := func(wait pending.Wait) bool { return wait.Node == "" && wait.To-wait.From > w.Pace.Patience().Client }
+	return slices.ContainsFunc(w.waits(), isOverdue)
 }
 
 // gaveUpOnCluster reports whether a series of random faults has ended early, because the healed cluster didn't recover from one round.

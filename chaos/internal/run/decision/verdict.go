@@ -19,8 +19,8 @@ import (
 // judgedMax is the number of operations beyond which the judge reads no file during the run, because its work could slow real nodes down.
 const judgedMax = 20_000
 
-// FailedCheck returns the name of a check that fails whatever the rest of the run shows, or an empty string. A wait that is only too long
-// is not certain to fail, because the election of a later fault may still raise its bound.
+// FailedCheck returns the name of a check that fails whatever the rest of the run shows, or an empty string. A stall counts only while it
+// lasts, because a cluster that has recovered can still show what it has lost.
 func (w *Watcher) FailedCheck(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
@@ -37,7 +37,7 @@ func (w *Watcher) FailedCheck(ctx context.Context) string {
 	for _, c := range result.Checks {
 		isWrong := c.Is(verdict.Safety) && (isHealed || slices.Contains(despiteFaults, c.Name))
 		isLivelock := slices.ContainsFunc(result.Stalls, func(s liveness.Stall) bool { return s.Check == c.Name && s.Flood != nil })
-		isLastingStall := c.Name == checklist.Availability && slices.ContainsFunc(r.Faults, gaveUpOnCluster)
+		isLastingStall := c.Name == checklist.Availability && (slices.ContainsFunc(r.Faults, gaveUpOnCluster) || isHealed && w.isStalled())
 		if c.Verdict == verdict.Fail && (isWrong || isLivelock || isLastingStall) {
 			return c.Name
 		}
