@@ -48,7 +48,7 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 	case c.Symptom == anomaly.DeposedRead && c.missed != nil && c.outlastedTerm(c.missed.Wrong):
 		hints = append(hints, "The read ended only when its node could have learned of the new leader. Candidates: a read in the log got "+
 			"the result of another entry at its index, a waiting read survived the end of its term, or a lease lasted too long.")
-	case len(c.Reports) == 0 && c.missed != nil && c.followsElection(*c.missed):
+	case len(c.Reports) == 0 && c.missed != nil && !c.Symptom.Loses() && c.followsElection(*c.missed):
 		hints = append(hints, "The read came right after an election. Candidates: the new leader serves reads before it knows what is "+
 			"committed, or it was elected without the write. A status with role and term would tell more.")
 	case c.Stall != nil && len(c.Reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):

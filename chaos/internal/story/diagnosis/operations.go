@@ -36,7 +36,8 @@ func (c *incident) describeOperations() {
 			c.quoteExchange("the wrong reply", op)
 		}
 
-		if op.Trail != nil || !c.isServerError() { // the sentence of a server error tells its operation
+		isToldBySentence := op.Trail == nil && (c.isServerError() || c.IsWait)
+		if !isToldBySentence {
 			c.proveOperation(op, atIndex(op))
 		}
 		if op.Bug && !c.isServerError() {
@@ -46,6 +47,9 @@ func (c *incident) describeOperations() {
 	}
 	wrong := c.ByID[c.Violation.Operations[0]]
 	c.followStream(wrong)
+	if c.IsWait {
+		c.proveLag(wrong)
+	}
 	c.prove(c.At, "", "%s", humanize.Shorten(c.Sentence, fault.QuotedMax))
 	c.beginWithRound(c.At, c.window.From-leadIn)
 

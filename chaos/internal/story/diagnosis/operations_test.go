@@ -143,3 +143,19 @@ func TestAStallQuotesTheErrorOfItsStuckNodeAndNotTheChatterOfOthers(t *testing.T
 	run.Timeline = record.TimelineOf(injected(fault.Pause, "n2", 300, 400))
 	requireTold(t, Explain(run, Violation{Symptom: anomaly.Stalled, IsWait: true}), want)
 }
+
+func TestTheStoryOfAFailedRequestBeginsWhereItsNodeLastAdvanced(t *testing.T) {
+	run := failover(failing(get("n3", "", 5500)))
+	for _, node := range members {
+		for i, s := range run.Samples[node] {
+			s.Status.Applied = uint64(i)
+			if node == "n3" {
+				s.Status.Applied = uint64(min(i, 29))
+			}
+		}
+	}
+
+	v := blaming(run, "", 2)
+	v.IsWait = true
+	requireTold(t, Explain(run, v), "n3 has applied nothing new since 3.000 s", "n2: leader in term 2, applied 54", "a partition isolates n1")
+}

@@ -201,6 +201,24 @@ func (c *incident) mostRepeatedInStall() (most rareLine, count int) {
 	return c.mostRepeated(connected, c.stalledNodes(), control.Interval{From: c.Stall.From, To: c.stalledUntil()})
 }
 
+// proveLag begins the story where the node of a failed request last advanced, if it has been behind its leader since.
+func (c *incident) proveLag(op operation) {
+	leader := c.LeaderAt(op.Call).Node
+	own, _ := c.LastReport(op.Node, op.Call)
+	leading, _ := c.LastReport(leader, op.Call)
+
+	isStuckAt := func(s monitoring.Sample) bool { return s.Node == op.Node && s.Status.Applied == own.Applied }
+	i := slices.IndexFunc(c.Reports, isStuckAt)
+	if i < 0 || own.Applied >= leading.Applied || op.Call-c.Reports[i].At < leadIn {
+		return
+	}
+
+	since := c.Reports[i].At
+	c.prove(op.Call, op.Node, "%s has applied nothing new since %.3f s: %s", op.Node, since.Seconds(), statusText(own))
+	c.prove(op.Call, leader, "%s: %s", leader, statusText(leading))
+	c.beginAt(since)
+}
+
 // quoteRepeatedError adds the error that a node kept logging during a wait without a record of its own, such as a failed request, or
 // nodes that did not converge after the last heal.
 func (c *incident) quoteRepeatedError() {
