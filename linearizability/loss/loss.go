@@ -1,4 +1,4 @@
-// Package loss decides whether a history of registers proves that an acknowledged write is lost.
+// Package loss serves the lab. It decides whether a history of registers proves that an acknowledged write is lost.
 //
 //	report := linearizability.Check(ctx, ops, linearizability.Options{})
 //	missed := loss.MissedWrites(report, ops) // missed.Lost has the keys
