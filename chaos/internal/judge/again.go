@@ -12,8 +12,8 @@ import (
 	judging "raftlab/linearizability/judge"
 )
 
-// Again judges the record of the run in dir with o.Level and o.Limits. Without o.Level, the level of the run counts, and
-// its model always does.
+// Again checks the stored run in dir once more, with the isolation level and limits in o. It always uses the run's own consistency model,
+// and uses the run's level unless o sets one.
 //
 // A test in Go can have checkers of its own, which only that test can execute. Their results in check.json stay in the verdict, and no other
 // checker takes their place.

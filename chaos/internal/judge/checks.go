@@ -61,7 +61,8 @@ func (j *judge) checkApplication() {
 	}
 }
 
-// checkEnd runs the checks of the load, of the healed system and of its end, as far as the run got.
+// checkEnd runs the checks of the end of a run: that the load kept going, the system recovered, and nothing was left behind. Checks of a
+// phase that the run never reached are omitted.
 func (j *judge) checkEnd() {
 	j.run(checklist.Load, history.Load)
 	j.run(checklist.Healed, crashes.Healed)
@@ -81,7 +82,8 @@ func (j *judge) checkFaults() {
 	j.run(checklist.Proven, func(rec *record.Record) check.Report { return coverage.Proven(rec, j.verdictOf(checklist.FinalReads)) })
 }
 
-// coverage may use the leaders that are only inferred, because it cannot fail, and must see whether the faults have hit their aim.
+// coverage runs the check "coverage", with the inferred leaders restored. It needs them to see whether the faults hit their targets, and
+// a wrong guess can't produce a FAIL here.
 func (j *judge) coverage(rec *record.Record) check.Report {
 	if inferred := rec.WithInferred(); inferred != rec {
 		return coverage.Exercised(inferred, duty.Of(inferred, j.result.Exits, nil))
@@ -106,10 +108,10 @@ func (j *judge) checkLast() {
 	j.run(checklist.ServiceExits, crashes.ServiceExits)
 }
 
-// checkBroken names the violations of a run that the lab could not finish, and returns its verdict. A panic of nodes that did not form a
+// checkAborted names the violations of a run that the lab could not finish, and returns its verdict. A panic of nodes that did not form a
 // cluster, or that don't fit their description, fails the run. No other violation does, because what has broken the run, such as a client
 // program or a refused system call, may have caused it too.
-func (j *judge) checkBroken(ctx context.Context, panics []crashes.Report) verdict.Verdict {
+func (j *judge) checkAborted(ctx context.Context, panics []crashes.Report) verdict.Verdict {
 	rec := j.rec
 	j.checkEnd()
 	j.add(check.Report{Name: checklist.Run, Verdict: verdict.Environment, Reason: rec.Failed.Run})

@@ -6,8 +6,9 @@
 // The judge needs only the record: no cluster, no fault in force, and no clock that agrees with the one of the run. `raftlab run`, a test
 // in virtual time and `raftlab check` therefore judge a run in the same way, and a run can be judged again at any time.
 //
-// It knows nothing about any check. It runs them (checks.go), looks up each violation in the table of package expected, and orders the
-// result. The packages below this one each have one subject:
+// Run executes the checks that checks.go lists, and each returns a report of its violations. A table in package expected then decides
+// whether the lab, a fault or a declaration by the user explains a violation. That decision is a ruling, and the ledger lists the rulings
+// that changed a result. The worst verdict of any check is the verdict of the run. The checks are grouped by subject:
 //
 //	history        what clients saw
 //	invariants     Raft's safety properties, from the statuses of the nodes
@@ -62,7 +63,8 @@ func Run(ctx context.Context, measured record.Record) verdict.Result {
 	return newJudge(measured).judge(ctx)
 }
 
-// newJudge derives from a record what the checks and the table share, and the figures of the result.
+// newJudge prepares one call of Run. It derives what all checks share: when nodes had to serve, how long clients waited, and which
+// failures are expected. It also fills in the statistics of the result.
 func newJudge(measured record.Record) *judge {
 	measured.Undeclared = nil
 	measured.Gaps = duty.TimesWithoutLeader(measured.Timeline(), measured.Observed) // with the leaders that are only inferred
@@ -93,7 +95,8 @@ func newJudge(measured record.Record) *judge {
 	return j
 }
 
-// withNodeNames returns the history in which ServedBy names a node, and no address. It is empty for the node that got the call.
+// withNodeNames returns a copy of the history in which ServedBy is a node name rather than an address. ServedBy is empty if the node that
+// received the request also answered it.
 func withNodeNames(rec record.Record) []linearizability.Operation {
 	ops := slices.Clone(rec.History.Operations)
 	for i, op := range ops {
@@ -123,7 +126,7 @@ func (j *judge) judge(ctx context.Context) verdict.Result {
 	r.Bugs = crashes.Bugs(rec, panics, r.Exits)
 
 	if rec.BrokeOff() {
-		r.Verdict = j.checkBroken(ctx, panics)
+		r.Verdict = j.checkAborted(ctx, panics)
 	} else {
 		r.Verdict = j.checkFinished(ctx, panics)
 	}
@@ -181,7 +184,8 @@ func (j *judge) checkFinished(ctx context.Context, panics []crashes.Report) verd
 	return worst
 }
 
-// run runs a check of the checklist, has the table rule on its violations, and adds its report.
+// run executes one check, applies the table of expected failures to its violations, and adds its report. A check can take several passes:
+// as long as its report has a Conclude function, that function receives the rulings and returns the next report.
 func (j *judge) run(name string, f check.Func) {
 	c := check.Run(name, func() check.Report {
 		c := f(j.rec)
@@ -202,7 +206,7 @@ func (j *judge) run(name string, f check.Func) {
 	}
 }
 
-// rule applies the table to the single violations of a report.
+// rule looks up each violation of a report in the table of expected failures, and returns the rulings.
 func (j *judge) rule(c check.Report) (rulings []check.Ruling) {
 	for _, v := range c.Violations {
 		rulings = append(rulings, j.table.Apply(v, &j.ledger)...)
@@ -222,7 +226,8 @@ func (j *judge) add(reports ...check.Report) {
 	}
 }
 
-// expect applies the table to a check that has failed as a whole.
+// expect looks up a failed report as a single violation in the table of expected failures, and returns it with the resulting verdict. Any
+// other report is returned unchanged.
 func (j *judge) expect(c check.Report) check.Report {
 	if c.Verdict != verdict.Fail {
 		return c
@@ -231,7 +236,7 @@ func (j *judge) expect(c check.Report) check.Report {
 	return j.table.Apply(v, &j.ledger)[0].On(c)
 }
 
-// keep stores what a report has beside its verdict.
+// keep copies a report's warnings, missing declarations and evidence into the result.
 func (j *judge) keep(c check.Report) {
 	j.result.Undeclared = declare.Join(j.result.Undeclared, c.Undeclared...)
 	for _, w := range c.Warnings {
@@ -247,10 +252,11 @@ func unexpected[E any](table expected.Table, ledger *expected.Ledger, all []E, v
 	return slices.DeleteFunc(slices.Clone(all), func(e E) bool { return table.Apply(violationOf(e), ledger)[0].Verdict == verdict.Pass })
 }
 
-// lateAtATie lists the checks whose moments follow those of the others at the same time, because they say less about the cause.
-var lateAtATie = []string{checklist.LogOrder, checklist.Panics, checklist.ServerErrors}
+// lastOnTies lists the checks whose violations sort last among simultaneous ones, because they say less about the cause.
+var lastOnTies = []string{checklist.LogOrder, checklist.Panics, checklist.ServerErrors}
 
-// orderMoments keeps the earliest moment of each kind of violation whose check has failed.
+// orderMoments fills in Result.Moments, the violations in chronological order. It keeps only the first of each kind, and only those of
+// failed checks.
 func (j *judge) orderMoments() {
 	var all []verdict.Moment
 	for _, c := range j.reports {
@@ -260,7 +266,7 @@ func (j *judge) orderMoments() {
 		all = append(all, verdict.Moment{Check: string(f.Rule), At: f.At, Sentence: f.Text})
 	}
 	slices.SortStableFunc(all, func(a, b verdict.Moment) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), slices.Index(lateAtATie, a.Check)-slices.Index(lateAtATie, b.Check))
+		return cmp.Or(cmp.Compare(a.At, b.At), slices.Index(lastOnTies, a.Check)-slices.Index(lastOnTies, b.Check))
 	})
 
 	for _, m := range all {
@@ -280,7 +286,8 @@ func (j *judge) verdictOf(name string) verdict.Verdict {
 	return j.reports[i].Verdict
 }
 
-// worst returns the verdict of the run. After a failure of the lab, checks without a result say nothing about the system.
+// worst returns the worst verdict of the checks so far. If the lab itself failed, anything but a FAIL becomes ENVIRONMENT, because an
+// inconclusive check then says nothing about the system. An interrupted run can't pass.
 func (j *judge) worst() verdict.Verdict {
 	var verdicts []verdict.Verdict
 	for _, c := range j.reports {

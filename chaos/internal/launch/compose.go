@@ -204,8 +204,9 @@ func systemOfFiles(text string) (string, error) {
 	return AsPath(strings.Join(c.Files, "+")), nil
 }
 
-// fits returns an error if the compose project is not valid, or if it lacks a node or service that a flag or the schedule names.
-// Without docker compose, or without Docker, it checks only the copy of an application, because the run reports this.
+// fits returns an error if the compose project is invalid, or lacks a node or service that a flag or the schedule names. Without docker
+// compose or Docker, it checks only the copy of an application, and leaves it to the run to report the missing tool. For an application
+// with simulated disks, it also updates the plan's list of possible faults.
 func (b composeBackend) fits(p *Plan, d *draft) error {
 	isListed, err := p.project.listServices(d)
 	if err != nil || !isListed {

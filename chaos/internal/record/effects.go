@@ -32,8 +32,8 @@ type Effect struct {
 	IsDirected bool          // a plan was between two spans, so it may itself have kept the store from serving
 }
 
-// EffectOf returns that of a fault, until its heal is complete, because a busy container engine can take seconds to start a killed node.
-// A cut lasts until TCP has noticed the heal.
+// EffectOf returns the effect of a fault. It lasts until the heal is complete, because a busy Docker daemon can take seconds to restart a
+// killed node. A partition lasts until TCP has noticed the heal.
 func EffectOf(f fault.Record) Effect {
 	return Effect{
 		From: f.From, To: max(f.To, f.HealedAt, f.ResentAt),
@@ -90,7 +90,8 @@ func atOneNode(f fault.Record, node string, hit int) fault.Record {
 	return f
 }
 
-// effectsOfPlan returns an effect for each span. A directed time precedes and follows each, so that each majority gets the whole bound.
+// effectsOfPlan returns an effect for each span of a plan. Directed effects separate the spans, so that each new majority gets the full
+// time limit.
 func effectsOfPlan(plan fault.Record) (all []Effect) {
 	plan.Effect = fault.Effect{} // only its parts stop nodes or cut links
 	directed := EffectOf(plan)
@@ -149,7 +150,7 @@ func (e Effect) Leaderless(seen monitoring.Observed) (gaps []control.Interval) {
 	return slices.DeleteFunc(gaps, func(gap control.Interval) bool { return gap.To <= gap.From })
 }
 
-// State is a time in which no effect began or ended.
+// State is a period in which the same nodes were down and the same links were cut, because no effect began or ended.
 type State struct {
 	control.Interval
 	Effects  []Effect

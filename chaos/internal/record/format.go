@@ -11,7 +11,7 @@ type Versioned struct {
 	Format int `json:"format"`
 }
 
-// Current is for a file that is being written.
+// Current returns the version to write into a new file.
 func Current() Versioned { return Versioned{Format} }
 
 // IsOld reports whether the file must be converted when it is opened.

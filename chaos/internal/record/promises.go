@@ -10,7 +10,8 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file says which promises a store needs in order to serve under some faults, such as PreVote during a partial partition.
+// This file works out which optional guarantees a store needs to stay available under some faults. During a partial partition, for
+// example, it needs PreVote.
 
 // NeededDuring is Needed for faults that are in force together.
 func NeededDuring(faults ...fault.Record) []liveness.Promise {
@@ -51,7 +52,8 @@ func ofSpan(s chain.Span) (promises []liveness.Promise) {
 	return promises
 }
 
-// ofLinks returns nothing if the cuts divide the running nodes into groups that hear nothing of each other.
+// ofLinks returns the guarantees that asymmetric or partial partitions require. It returns none for a clean partition into separate
+// groups.
 func ofLinks(cut []control.Link, running []string) (promises []liveness.Promise) {
 	links := fault.Effect{Cut: cut}
 	for _, l := range cut {

@@ -11,6 +11,15 @@
 // opened directory, which loads each large file once for the judge, the story and the pages. Files of older releases are converted when
 // they are opened (upgrade.go), so no other code knows their formats.
 //
+// The files use these terms:
+//
+//   - A plan, or chain, is a scripted sequence of faults from package chain. It's one line of the schedule, and its parts are the faults
+//     that it injects. It runs in rounds, in which a reign is one leader's time in office, and a storm is a burst of random faults.
+//   - A span is a period in which a plan leaves the cluster alone and requires progress. The rest of a plan is directed: the lab controls
+//     clients and messages.
+//   - A function is a type of client operation, such as cas, and a command is an administrative request, such as transfer.
+//   - A bound is a time limit, a promise is a guarantee of the store, and an excuse is a tolerated failure with its cause.
+//
 // Start with record.go. The packages below this one derive from a record what several of its readers need.
 package record
 
@@ -71,7 +80,7 @@ type Record struct {
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
 	// Election is the time that the system declares for an election, or else that of the first plain failover.
 	Election time.Duration `json:"election_ns,omitempty"`
-	// Unmeasured means that no declaration and no failover has told the time of an election, so Bounds.Leader is a guess.
+	// Unmeasured means that the duration of an election was neither declared nor measured in a failover, so Bounds.Leader is a guess.
 	Unmeasured bool `json:"unmeasured,omitempty"`
 	// FirstElection is the time from the start of the monitor to the first leader. It sets no bound.
 	FirstElection time.Duration `json:"first_election_ns,omitempty"`
@@ -143,7 +152,8 @@ type Failures struct {
 
 	// OfNodes means that Run is about nodes that did not form a cluster, although the lab and the client program worked.
 	OfNodes bool `json:"of_nodes,omitempty"`
-	// Blocked means that Run is about an attempt to leave a private copy, and that the run had worked until then.
+	// Blocked means that the run stopped because something tried to connect out of the private copy of the project, and had worked until
+	// then. Run has the details.
 	Blocked bool `json:"blocked,omitempty"`
 }
 
@@ -192,7 +202,7 @@ type FinalReads struct {
 	Difference string `json:"difference,omitempty"`
 }
 
-// Copies describes how the lab has read the keys from the own copy of each node, after the final reads.
+// Copies describes the comparison of the nodes' local replicas, which the lab reads after the final reads.
 type Copies struct {
 	control.Interval
 	Keys   int           `json:"keys"`

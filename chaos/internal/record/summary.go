@@ -55,11 +55,11 @@ type Summary struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Undeclared has the fields of x-raftlab without which the run cannot pass.
 	Undeclared []declare.Missing `json:"undeclared,omitempty"`
-	// Excuses has each excuse that has changed a result.
+	// Excuses lists the failures that were tolerated or made inconclusive, each with its cause.
 	Excuses []Excuse `json:"excuses,omitempty"`
 	// WarningKinds has, for each warning of an excuse, a text that is equal for the same cause and reason in any run.
 	WarningKinds map[string]string `json:"warning_kinds,omitempty"`
-	// Overlaps has those that the schedule has planned.
+	// Overlaps lists the pairs of faults that the schedule planned to be in force together.
 	Overlaps []Overlap `json:"overlaps,omitempty"`
 	// ScheduleFrom is the end of the warm-up, from which the times of the schedule count.
 	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
@@ -122,7 +122,7 @@ type Served struct {
 // Nothing is the verdict of a check that does not apply to the run.
 const Nothing = linearizability.Verdict("NOTHING")
 
-// Excuse says that a check would have failed, and why the system may not be to blame.
+// Excuse records a violation that didn't fail its check, and why the system may not be at fault.
 type Excuse struct {
 	Cause  string           `json:"cause"` // the same text in each run
 	Check  string           `json:"check"`
@@ -177,7 +177,7 @@ type Halt struct {
 	Endless  bool          `json:"endless,omitempty"` // the loop has ended the run
 }
 
-// Obstacle is the cause of a run without a verdict, for programs.
+// Obstacle is a machine-readable reason why a run has no verdict.
 type Obstacle string
 
 // ClientProgram means that the client program gave no valid answers in time.

@@ -18,8 +18,8 @@ import (
 // This file checks for lost and doubled work, which package tap finds as differences between the writes of a request and those of the
 // baseline. It changes only the workChecker, and returns its troubles and suspicions to the caller.
 //
-// A sure difference is a weak sign: the baseline has seen only a few requests, so the control must confirm that all have the same writes.
-// Any other difference is a suspicion, for which no recovery waits.
+// A difference is sure if the messages prove lost or doubled work. Even then, it counts only if the hunt's fault-free copy doesn't show
+// it too, because the baseline has seen only a few requests. Any other difference is a suspicion, and doesn't delay a recovery.
 
 // workChecker compares the writes of the requests with the baseline.
 type workChecker struct {
@@ -78,9 +78,9 @@ func (t trouble) mayHoldUp(write steps.Stored, links []application.Link) bool {
 	return takesPart || slices.Contains(application.Dependants(links, t.Service), write.Sender)
 }
 
-// awaitWork is the last part of a recovery, while the load is paused. It waits for the sure differences to be repaired, except those in
-// `found`, and adds troubles for them once none has been for a long time. It also runs after the failure of a service, which may be a known
-// finding, and must not hide that another service loses work.
+// awaitWork is the last part of a recovery, and runs while the load is paused. It waits for the application to repair the sure
+// differences that aren't in `found`, and adds troubles for the remaining ones once repairs have stopped for patienceForRepair. It also
+// runs after a service has failed, because that may be a known finding, which must not hide lost work in another service.
 func (wc *workChecker) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
 	wc.lock()
 	hadFault := wc.timeline.hadFault()
@@ -119,7 +119,8 @@ func (wc *workChecker) setPending(text string) {
 	wc.pending = text
 }
 
-// patienceForRepair outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper.
+// patienceForRepair returns how long to wait for the application to repair lost work. Unless the user set a limit, it allows for a retry
+// after a minute, and for two periods of the slowest timer, which may be a cleanup job.
 func (wc *workChecker) patienceForRepair() time.Duration {
 	if wc.timeline.hasUserLimit {
 		return wc.timeline.timeLimit

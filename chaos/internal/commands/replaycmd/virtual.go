@@ -17,8 +17,9 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// replayVirtual repeats a run in virtual time. If it had failed, a changed program that passes must also pass the test of a fix, and
-// an unchanged one can be tried with more seeds.
+// replayVirtual repeats a run in virtual time with its original seed. If a failed cluster run now passes, that may be luck, so it goes on
+// to test the fix with more runs, unless the user varied the nodes' arguments or limits. If the run is identical and moreSeeds is set, it
+// measures how often other seeds fail.
 func (x *fixTest) replayVirtual(ctx context.Context, p *launch.Plan, moreSeeds bool) error {
 	result, err := replayExactly(ctx, x.stdout, x.report, x.run, p)
 	switch {
@@ -31,7 +32,8 @@ func (x *fixTest) replayVirtual(ctx context.Context, p *launch.Plan, moreSeeds b
 	return err
 }
 
-// replayExactly repeats a run in virtual time once, and says whether it was the same.
+// replayExactly repeats a run in virtual time once, prints its verdict, and says whether it matched the original, or else why it may
+// differ.
 func replayExactly(ctx context.Context, stdout, report io.Writer, f saved.Run, p *launch.Plan) (chaos.Result, error) {
 	result, err := execute.Run(ctx, report, p, withStepsOf(f.Result.Application))
 	if result.Dir == "" {

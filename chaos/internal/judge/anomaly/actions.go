@@ -32,7 +32,7 @@ type Action struct {
 // Overlaps reports whether the action lasted at any moment between two times.
 func (a Action) Overlaps(from, to time.Duration) bool { return a.From <= to && from <= a.To }
 
-// Clue is a set of things that the record shows.
+// Clue is a bit set of facts that help to explain a violation, such as that a node was restarted.
 type Clue uint64
 
 // What an action did to its nodes. Package diagnosis adds further clues after the last one.
@@ -50,7 +50,7 @@ const (
 // Has reports whether the set contains all of these clues.
 func (c Clue) Has(all Clue) bool { return c&all == all }
 
-// Given returns the clues if the record shows them, and otherwise none.
+// Given returns c if the condition holds, and otherwise the empty set.
 func (c Clue) Given(shown bool) Clue {
 	if !shown {
 		return 0
@@ -182,7 +182,8 @@ func MomentOf(f fault.Record) string {
 	return f.Place.When
 }
 
-// joined makes one record of the parts that one action has at several nodes, unless a diagnosis depends on their exact times.
+// joined merges the records of a fault that hit several nodes at the same time into one. Faults with a Clue stay separate, because a
+// diagnosis depends on their exact time at each node.
 func joined(injections []fault.Record) (all []fault.Record) {
 	const apartMax = 10 * time.Millisecond
 

@@ -9,8 +9,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// The checker names one violation of each key, which need not be the first. This file moves each symptom to its earliest violation, so
-// that no story blames a fault that came later.
+// The checker reports one violation per key, which need not be the first. This file finds the earliest violation of each symptom, so that
+// a later fault is never given as its likely cause.
 
 // Earliest returns the first violation of a failed history, without a symptom. It is for the runs of which Separate returns nothing.
 func Earliest(ctx context.Context, run Run, report linearizability.Report) (first Violation, found bool) {
@@ -68,7 +68,7 @@ func (t *Trace) prefix(keys []Violation, until time.Duration) []operation {
 	return slices.DeleteFunc(ops, func(op operation) bool { return op.Call >= until })
 }
 
-// backdate lets a violation stand for its symptom, if that has only been seen later.
+// backdate makes v the example of its symptom if it's earlier than the current example.
 func (s *separation) backdate(v Violation) {
 	m, isMiss := s.MissOf(v)
 	if !isMiss {
@@ -96,7 +96,8 @@ func (s *separation) backdate(v Violation) {
 	}
 }
 
-// tellsMore reports whether a stale read at a node with a known role can stand for one without: no fault began between them.
+// tellsMore reports whether `precise`, a stale read at a node with a known role, makes `plain`, one without a role, redundant. It does if
+// no fault began between them.
 func (t *Trace) tellsMore(precise, plain Violation) bool {
 	hasRole := precise.Symptom != StaleRead && precise.Symptom.Class() == StaleRead
 	return hasRole && !t.FaultBegan(plain.At, precise.At)

@@ -14,7 +14,8 @@ import (
 
 // This file tells in which situation a reply has missed a write, such as at a deposed leader.
 
-// MissOf returns the miss that a violation is about, if any. It relies on the order in which each pattern lists its operations.
+// MissOf returns the wrong reply of a violation and the acknowledged write that it missed, if the violation is of that kind. It relies on
+// the order in which each pattern lists its operations.
 func (t *Trace) MissOf(v Violation) (m loss.Miss, isMiss bool) {
 	ids := v.Operations
 	if len(ids) < 2 {
@@ -72,7 +73,8 @@ func (t *Trace) Comeback(m loss.Miss) (back operation, cameBack bool) {
 	return back, cameBack
 }
 
-// contested reports whether the term of an operation had two leaders. Their replies differ whatever their reads do.
+// contested reports whether the term of an operation had two leaders. Their replies then disagree even if reads are implemented
+// correctly.
 func (t *Trace) contested(op operation) bool {
 	first := t.LeaderOf(t.StatusAfter(op).Term)
 	return slices.ContainsFunc(t.Elections, func(e monitoring.Election) bool { return e.Term == first.Term && e != first })
@@ -93,17 +95,17 @@ func (t *Trace) readAtDeposedLeader(m loss.Miss) bool {
 // writeAtDeposedLeader reports whether a deposed leader acknowledged a write that is lost. It needs a reply that cannot be stale,
 // because the successor may have committed the write.
 func (t *Trace) writeAtDeposedLeader(m loss.Miss) bool {
-	if t.voidWrite(m.Wrong) {
+	if t.isUnseenDeposedWrite(m.Wrong) {
 		return true
 	}
 
 	inSuccessorsTerm := !t.Outdated(m.Wrong) && t.StatusBefore(m.Wrong).Term <= t.StatusAfter(m.Write).Term
 	current := !isRead(m.Wrong) || t.LedThroughout(m.Wrong) && !t.precedesWrites(m.Wrong)
-	return t.voidWrite(m.Write) && inSuccessorsTerm && !t.RefusalExplains(m) && (current || t.lost(m))
+	return t.isUnseenDeposedWrite(m.Write) && inSuccessorsTerm && !t.RefusalExplains(m) && (current || t.lost(m))
 }
 
-// voidWrite reports whether a leader took a write, and acknowledged it as it learned of its successor, and no client ever saw the value.
-func (t *Trace) voidWrite(op operation) bool {
+// isUnseenDeposedWrite reports whether a leader took a write, and acknowledged it as it learned of its successor, and no client ever saw the value.
+func (t *Trace) isUnseenDeposedWrite(op operation) bool {
 	term := t.StatusBefore(op).Term
 	successor := t.LeaderAt(op.Return)
 	deposed := successor.Term > term && successor.Node != t.Server(op) && t.StatusAfter(op).Term > term
@@ -213,9 +215,10 @@ func (t *Trace) atCurrentState(op operation) bool {
 	})
 }
 
-// BlameStaleRead returns the milder explanation of a violation, if it has one. Say that the put X overlaps the put Y, or has an unknown
-// outcome. After Y, one read returns X, and all later reads return Y. The checker trusts that read, and concludes that X is lost. But
-// with the order X, Y, only that read is wrong.
+// BlameStaleRead reinterprets an apparently lost write as a single stale read, if that explains the history too. Otherwise it returns v.
+//
+// Suppose that the put X overlaps the put Y, or has an unknown outcome. After Y, one read returns X, and all later reads return Y. The
+// checker trusts that read, and concludes that X is lost. But in the order X, Y, only that read is wrong.
 func (t *Trace) BlameStaleRead(v Violation) Violation {
 	m, isMiss := t.MissOf(v)
 	current, shown := loss.Found(m.Wrong)

@@ -32,16 +32,16 @@ func (s *separation) recognizeRefusal(open []Violation) bool {
 		}
 
 		s.name(v, RefusedWrite)
-		s.doubt(loss.IsRefusedWrite)
+		s.ignoreOutcomes(loss.IsRefusedWrite)
 		return true
 	}
 	return false
 }
 
-// doubt sets aside the outcomes of some operations.
-func (s *separation) doubt(isDoubtful func(operation) bool) {
+// ignoreOutcomes sets aside the outcomes of some operations.
+func (s *separation) ignoreOutcomes(isUntrusted func(operation) bool) {
 	for _, op := range s.Operations {
-		if isDoubtful(op) {
+		if isUntrusted(op) {
 			s.aside[op.ID] = true
 		}
 	}

@@ -66,15 +66,16 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 		open = t.check(ctx, s.rest(open))
 	}
 
-	s.findVoidWrite(ctx)
+	s.findDeposedWrite(ctx)
 	s.findEarliest(ctx, t.violationsOf(report))
 	s.findConflict(ctx, t.violationsOf(report))
 	return s.result()
 }
 
-// findVoidWrite looks for a write that a deposed leader has lost, although the replies alone have an order. Its client has waited so long
-// that the write may seem to have been replaced at once. But a leader without a majority commits nothing, so the call counts from the heal.
-func (s *separation) findVoidWrite(ctx context.Context) {
+// findDeposedWrite looks for a write that a deposed leader acknowledged and lost, even though the history is linearizable. The client
+// waited so long that the write can appear to have been overwritten immediately. But an isolated leader commits nothing, so this function
+// moves the call to the time of the heal, and checks again.
+func (s *separation) findDeposedWrite(ctx context.Context) {
 	// After other damage, a write may be lost although it was committed.
 	damaged := !slices.ContainsFunc(s.named, func(v Violation) bool { return v.Symptom.Independent() }) || s.has(LostWrite)
 	if damaged || s.has(DeposedWrite) {
@@ -82,7 +83,7 @@ func (s *separation) findVoidWrite(ctx context.Context) {
 	}
 
 	for _, write := range s.Operations {
-		if !loss.Wrote(write) || !s.voidWrite(write) || ctx.Err() != nil {
+		if !loss.Wrote(write) || !s.isUnseenDeposedWrite(write) || ctx.Err() != nil {
 			continue
 		}
 		healed := s.IsolatedUntil(write)
@@ -113,7 +114,7 @@ func (s *separation) findConflict(ctx context.Context, failed []Violation) {
 	}
 
 	clear(s.aside)
-	s.doubt(s.MayBeLogged)
+	s.ignoreOutcomes(s.MayBeLogged)
 	s.setAside(failed, anyRead)
 	for _, v := range s.check(ctx, s.rest(failed)) {
 		s.name(v, Conflict)
@@ -184,7 +185,7 @@ func (s *separation) recognize(open []Violation) bool {
 // lost, and each read of a value that no write can have left by then, because no lag explains that.
 func (s *separation) setAside(open []Violation, explains func(*Trace, operation) bool) {
 	ops := s.rest(open)
-	offered := firstOffers(ops)
+	offered := firstWriteCalls(ops)
 
 	for _, op := range ops {
 		since, written := offered[keyValue{op.Key, loss.Left(op).Value}]
@@ -197,8 +198,8 @@ func (s *separation) setAside(open []Violation, explains func(*Trace, operation)
 
 type keyValue struct{ key, value string }
 
-// firstOffers returns for each value the earliest call of a write that may have left it.
-func firstOffers(ops []operation) map[keyValue]time.Duration {
+// firstWriteCalls returns, for each key and value, when the first write that may have stored it was called.
+func firstWriteCalls(ops []operation) map[keyValue]time.Duration {
 	offered := map[keyValue]time.Duration{}
 	for _, op := range ops {
 		mayWrite := loss.Wrote(op) || !isRead(op) && !succeeded(op) && op.Outcome != linearizability.Failed
@@ -225,7 +226,7 @@ func (s *separation) skip(open []Violation) {
 	}
 }
 
-// rest returns the history of the keys that still fail.
+// rest returns the history of the keys that still fail, in which the replies that were set aside have an unknown outcome.
 func (s *separation) rest(open []Violation) (ops []operation) {
 	for _, v := range open {
 		for _, op := range s.ByKey[v.Key] {

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/record/logs"
 )
 
-// This file reads from a stall what tells its bug from others: who was stuck in which state, and which error the store has logged.
+// This file extracts what distinguishes one stall from another: the role of the stuck node, and the errors that the store logged.
 
 // errorsMax limits the errors of one stall.
 const errorsMax = 8
@@ -46,7 +46,8 @@ func Identify(run Run, s liveness.Stall, exits []logs.Exit) liveness.Stall {
 	return s
 }
 
-// stateOf returns the usual role during a stall of the node that was closest to leading.
+// stateOf returns the role of the stuck nodes during a stall. It takes each node's most frequent role, and prefers leader to candidate,
+// and candidate to follower.
 func (r Run) stateOf(nodes []string, s liveness.Stall) string {
 	rank := func(role string) int {
 		return slices.IndexFunc([]string{NoStatus, "follower", "candidate", leaderRole}, func(word string) bool { return strings.Contains(role, word) })
@@ -178,7 +179,7 @@ func (r Run) lastProgress(node string, s liveness.Stall) (at time.Duration) {
 }
 
 const (
-	// RepeatedMin is how often a node must log a line during a stall, for the story to quote it.
+	// RepeatedMin is how often a node must log a line during a stall for the diagnosis to quote it.
 	RepeatedMin = 3
 	// StallEdge is the time at each end of a stall in which a status may still, or already, show a cluster that works.
 	StallEdge = time.Second

@@ -11,6 +11,14 @@
 //
 // Nothing here changes a verdict, or reads a file. Symptoms appear in users' known.yml, so their names must not change.
 //
+// The files use these terms:
+//
+//   - A miss is a reply that doesn't reflect an acknowledged write. Either the read was stale, or the write is lost.
+//   - A signature is the test that recognizes one symptom in a miss.
+//   - To set a reply aside is to treat its outcome as unknown, so that the next linearizability check finds a different violation.
+//   - The server of an operation is the node that answered it, and a sample is one polled status of a node.
+//   - A reign is one leader's time in office under a plan of package chain.
+//
 // Start with [Separate]. A [Trace] answers its questions about leaders and faults, and package diagnosis tells its story from the same one.
 package anomaly
 
@@ -39,7 +47,7 @@ type Run struct {
 	Logs       map[string][]records.LogLine // only Identify needs them
 }
 
-// Violation is one thing that went wrong. Its Explanation has the guilty operations, the wrong reply first.
+// Violation is one anomaly in a run. Its Explanation lists the operations that prove it, starting with the wrong reply.
 type Violation struct {
 	Symptom Symptom       // may be empty
 	At      time.Duration // from when on the record proves it; zero if unknown
@@ -78,7 +86,8 @@ const (
 	Stalled    Symptom = "stalled"
 )
 
-// Class returns what the history proves. The rest of a symptom rests on sampled roles, which differ between the runs of one bug.
+// Class returns the symptom without the role of the node, such as StaleRead for DeposedRead. The history alone proves the class, whereas
+// the role comes from samples, and can differ between runs of the same bug.
 func (s Symptom) Class() Symptom {
 	switch s {
 	case DeposedRead, NewLeaderRead, LeaderRead, FollowerRead:
@@ -89,7 +98,8 @@ func (s Symptom) Class() Symptom {
 	return s
 }
 
-// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
+// Independent reports whether the symptom points to a separate bug, rather than being a possible consequence of another violation in the
+// run.
 func (s Symptom) Independent() bool { return s.Class() == StaleRead || s == DeposedWrite }
 
 // Loses reports whether a write is gone for good.

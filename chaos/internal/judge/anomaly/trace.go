@@ -18,7 +18,7 @@ import (
 
 const leaderRole = "leader"
 
-// Trace adds to a run who led when, and what the faults did to each node.
+// Trace is a run with indexes for looking up who was the leader at any time, and what the faults did to each node.
 type Trace struct {
 	Run
 	Reports   []monitoring.Sample   // the samples of all nodes that have a status, by time
@@ -149,7 +149,7 @@ func (t *Trace) CalledLeader(op operation) bool {
 	return stays || t.IsolatedUntil(op) > 0 || t.Happened(Paused, node, op.Call, op.Call)
 }
 
-// LedThroughout reports whether the server led one term from the call to the reply.
+// LedThroughout reports whether the server was the leader, in the same term, both before the call and after the reply.
 func (t *Trace) LedThroughout(op operation) bool {
 	before, after := t.StatusBefore(op), t.StatusAfter(op)
 	return before.Role == leaderRole && after.Role == leaderRole && before.Term == after.Term

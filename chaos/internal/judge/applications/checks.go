@@ -2,9 +2,12 @@
 //
 //	for _, report := range applications.Checks(rec) { ... } // "charged once", "api works again", "the load of api succeeds"
 //
-// An application has no history to check. During the run, package watch compares it with its baseline after each heal, and records each
-// trouble in an application.Record. This package gives each invariant, service and load a check of its own, and words its troubles. The
-// run ends with its first trouble, so a check that the run did not finish is not covered, and never passes.
+// An application has no history to check. Instead, package watch compares it with its fault-free baseline after each heal, and writes an
+// application.Record. This package turns that record into one report per invariant, service and load. The run stops at its first trouble,
+// so a check that it didn't finish is not covered, and never passes.
+//
+// A trouble is a symptom, such as a failing health check, that outlasted its deadline. A suspicion is an observation that a correct
+// application could also produce, and changes no verdict. A step is one message of a request, at which a fault can be injected.
 //
 // Start with [Checks]. Each distinct crash of a service, such as a Go runtime error in its log, fails a check of its own.
 package applications
@@ -31,7 +34,7 @@ import (
 func Checks(rec *record.Record) (reports []check.Report) {
 	a := rec.Application
 	for _, i := range a.Invariants {
-		reports = append(reports, named(i.Name, checkRule(rec, i)))
+		reports = append(reports, named(i.Name, checkInvariant(rec, i)))
 	}
 	if len(a.Invariants) == 0 {
 		reports = append(reports, named("data", check.NotCovered("x-raftlab has neither `always` nor `eventually`")))
@@ -100,7 +103,8 @@ func checkCatchingUp(rec *record.Record, a *application.Record) []check.Report {
 	return []check.Report{named(name, c)}
 }
 
-// checkWork judges the writes of the requests. After another failure, the lab compares only some of them, so the check cannot pass.
+// checkWork checks that requests neither lost nor duplicated their writes. It can't pass after another failure, because the lab has then
+// compared only some of the requests.
 func checkWork(rec *record.Record, a *application.Record, name string) check.Report {
 	c := checkRecovery(rec, a, name, "the writes of "+humanize.Count(a.Compared, "request"))
 	c.SawNothing = a.Compared == 0
@@ -126,7 +130,7 @@ func Services(rec *record.Record, a *application.Record) (reports []check.Report
 	return reports
 }
 
-// checkService checks that a service works again. It passes only one that the lab has seen at work, which only a baseline tells.
+// checkService checks that a service recovered. If the run has a baseline, a PASS also requires that the service showed some activity.
 func checkService(rec *record.Record, a *application.Record, name, service string) check.Report {
 	replicas := a.Of(service)
 	c := checkRecovery(rec, a, name, replicas[0].Watched())
@@ -150,7 +154,8 @@ func afterward(from time.Duration) control.Interval {
 	return control.Interval{From: from, To: math.MaxInt64}
 }
 
-// checkRecovery judges the troubles that concern one check. A run ends with its first trouble, so that the others have no final result.
+// checkRecovery returns the report of the named check, based on its first trouble. Without a trouble the check passes, unless the run
+// ended too early to tell, or the check depends on something else that failed.
 func checkRecovery(rec *record.Record, a *application.Record, name, looked string) check.Report {
 	for _, r := range a.Recoveries {
 		i := slices.IndexFunc(r.Troubles, func(t application.Trouble) bool { return t.Check() == name })
@@ -159,7 +164,7 @@ func checkRecovery(rec *record.Record, a *application.Record, name, looked strin
 		}
 		t := r.Troubles[i]
 		c := check.Report{Name: name, Verdict: verdict.Fail, Class: verdict.Recovery, Looked: looked}
-		c.Reason = cmp.Or(ifStruck(rec, a, name), flat.After(a.Causes(r, t, rec.Faults))) + humanize.Printable(t.String())
+		c.Reason = cmp.Or(stepFaultPrefix(rec, a, name), flat.After(a.Causes(r, t, rec.Faults))) + humanize.Printable(t.String())
 		if t.Logged != nil {
 			c.Reason += humanize.Printable(fmt.Sprintf("; %s logged: %s", t.Logged.Container, t.Logged.Text))
 		}
@@ -203,7 +208,7 @@ func checkRecovery(rec *record.Record, a *application.Record, name, looked strin
 	return c
 }
 
-// lateness ends the reason of a check that has missed its time limit.
+// lateness returns the end of the reason for a missed time limit: how long the recovery took, or how long the lab waited.
 func lateness(t application.Lateness, bound time.Duration) string {
 	switch {
 	case t.BackAfter > 0:
@@ -214,9 +219,9 @@ func lateness(t application.Lateness, bound time.Duration) string {
 	return fmt.Sprintf("; it had at least %v to recover (--converge-within)", bound)
 }
 
-// ifStruck begins the reason of a failed check if one fault at a step is the suspect, and is empty otherwise. The step is the cause only
-// if the run has had no other fault.
-func ifStruck(rec *record.Record, a *application.Record, check string) string {
+// stepFaultPrefix returns the start of a failed check's reason if a fault at a step is the likely cause, and otherwise an empty string.
+// It presents the step as the cause only for a race, or if the run had no other fault.
+func stepFaultPrefix(rec *record.Record, a *application.Record, check string) string {
 	trial, found := a.Culprit(check, rec.Faults)
 	switch {
 	case !found:
@@ -227,12 +232,12 @@ func ifStruck(rec *record.Record, a *application.Record, check string) string {
 	return humanize.Printable("if " + a.Condition(trial) + ": ")
 }
 
-// checkRule is the check of an invariant. One that may only be late counts as a failure to converge.
-func checkRule(rec *record.Record, i application.Invariant) check.Report {
+// checkInvariant returns the report of a user's invariant. A violation that may only be a delay counts as a failure to converge.
+func checkInvariant(rec *record.Record, i application.Invariant) check.Report {
 	c := check.Report{Name: i.Name, Verdict: verdict.Pass, Class: verdict.Safety, Looked: fmt.Sprintf("%s in %s", humanize.Count(i.Runs, "execution"), i.Service)}
 	switch {
 	case i.Output != "":
-		c = c.Fails(ifStruck(rec, rec.Application, i.Name) + i.Brief())
+		c = c.Fails(stepFaultPrefix(rec, rec.Application, i.Name) + i.Brief())
 		if i.In != "" {
 			c.Reason += " in " + i.In
 		}

@@ -9,8 +9,9 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Regression applies the rules of a hunt to the run of a schedule that it has saved. A known finding accepts only its own check, and
-// neither an invariant nor the check of the schedule may lack a result.
+// Regression adjusts the reports of a run that replays a schedule saved by a hunt, so that it's checked as the hunt checked it. A known
+// finding is tolerated only in its own check. The check that the schedule names, and the invariants, are inconclusive if they have no
+// result. The reports are changed in place.
 func Regression(a *application.Record, reports []check.Report) []check.Report {
 	saved := a.Regression
 	if saved.Check == "" {
@@ -24,12 +25,12 @@ func Regression(a *application.Record, reports []check.Report) []check.Report {
 	for n, c := range reports {
 		isOwn := c.Name == saved.Check
 		isKnown := slices.Contains(saved.Known, c.Name)
-		isOpenRule := slices.ContainsFunc(a.Invariants, func(i application.Invariant) bool { return i.Name == c.Name && !i.Final })
+		lacksFinalResult := slices.ContainsFunc(a.Invariants, func(i application.Invariant) bool { return i.Name == c.Name && !i.Final })
 		// Of a service without a sign of work, the hunt too has seen only that it runs and logs no errors.
 		isUnobserved := slices.ContainsFunc(a.NotObserved(), func(s string) bool { return application.Trouble{Service: s}.Check() == c.Name })
 
 		switch {
-		case isKnown && isOpenRule && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
+		case isKnown && lacksFinalResult && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
 			c = check.Report{Name: c.Name, Class: c.Class, Verdict: verdict.Unknown, Reason: "it hit a known finding, and its final evaluation gave no result"}
 		case isKnown && slices.Contains(failed, c.Name):
 			c = check.Report{Name: c.Name, Class: c.Class, Verdict: verdict.Nothing, Looked: "a known finding: " + c.Reason}
@@ -38,7 +39,7 @@ func Regression(a *application.Record, reports []check.Report) []check.Report {
 			isUnobserved = false
 		}
 
-		needsResult := isOwn && !isUnobserved || onlyKnown && isOpenRule && !isKnown
+		needsResult := isOwn && !isUnobserved || onlyKnown && lacksFinalResult && !isKnown
 		if needsResult && c.Verdict == verdict.Nothing {
 			c = c.Inconclusive(c.WhyUnchecked())
 		}

@@ -11,9 +11,11 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 )
 
-// This file checks the fault `second-copy`, which runs two replicas of a service and stops one during a request.
+// This file checks graceful shutdown under the fault `second-copy`, which starts a second replica of a service, and stops one of the two
+// while it handles a request. The request must still succeed.
 
-// checkSecondCopies returns a check for each service that was stopped during a request from another one.
+// checkSecondCopies returns a report for each service that was stopped while it handled a request from another service. A stop doesn't
+// count if the load called the replica directly, or if it dropped a request and the lab couldn't confirm that the stop was the cause.
 func checkSecondCopies(a *application.Record) (reports []check.Report) {
 	for _, service := range a.Services() {
 		stops := 0
@@ -34,7 +36,8 @@ func checkSecondCopies(a *application.Record) (reports []check.Report) {
 	return reports
 }
 
-// checkStops has the class Recovery, so a hunt repeats its failure in a fresh copy.
+// checkStops fails if stopping a replica dropped its request. The report has the class Recovery, so a hunt confirms a failure in a fresh
+// instance of the project.
 func checkStops(a *application.Record, name string, stops int) check.Report {
 	report := check.Report{Kind: checklist.Certain, Verdict: verdict.Pass, Class: verdict.Recovery, Looked: humanize.Count(stops, "stop") + " during a request"}
 	c, failed := a.FailedStop(name)
@@ -53,8 +56,8 @@ func checkStops(a *application.Record, name string, stops int) check.Report {
 	return report
 }
 
-// ForgiveSecondCopy turns failures into checks that are not covered, if a second copy that the project does not claim to support has
-// caused them.
+// ForgiveSecondCopy marks the application's checks as not covered if one failed after the lab had started a second replica of a service
+// that may be meant to run alone. It changes the reports in place.
 func ForgiveSecondCopy(a *application.Record, reports []check.Report) {
 	doubled, _ := a.Unpromised()
 	for i, c := range reports {

@@ -29,7 +29,7 @@ import (
 // Func is a check.
 type Func func(*record.Record) Report
 
-// Report is what a check has found.
+// Report is the outcome of one check: its verdict, and the violations and evidence behind it.
 type Report struct {
 	verdict.Check
 	IsAbsent   bool // the run has no such check
@@ -43,8 +43,9 @@ type Report struct {
 	// IsPlainExit means that it has only found an exit without a report of a bug.
 	IsPlainExit bool
 
-	// Violations are ruled on one by one, with UntilFailure only until the first that fails. Conclude then returns the report that replaces
-	// this one. It also gets all that the run has tolerated so far.
+	// Violations lists the violations that the table of package expected rules on individually. With UntilFailure, it stops at the first one
+	// that fails. Conclude receives the rulings and everything that the run has tolerated so far, and returns the report that replaces this
+	// one.
 	Violations   []Violation
 	UntilFailure bool
 	Conclude     func(rulings []Ruling, tolerated []record.Excuse) Report
@@ -65,7 +66,8 @@ type Violation struct {
 	Evidence         any // its type follows from Kind
 }
 
-// Ruling is what the table has made of a violation, or of a part of a wait.
+// Ruling is the decision of the table of package expected on one violation: whether it still fails, and if not, which cause explains it.
+// A wait that the table splits gets a ruling for each part.
 type Ruling struct {
 	Violation
 	Verdict verdict.Verdict
@@ -73,7 +75,8 @@ type Ruling struct {
 	Reword  func(failed Report) Report // explains the cause; nil if there is none
 }
 
-// On returns a failed report as the ruling leaves it. The table does not see it again.
+// On applies the ruling to a failed report, which gets its verdict and explanation. The result is final, so the table won't rule on it
+// again.
 func (r Ruling) On(failed Report) Report {
 	failed.Kind = checklist.Certain
 	if r.Reword == nil {
@@ -92,8 +95,8 @@ func FirstFailure(rulings []Ruling) (v Violation, found bool) {
 	return rulings[i].Violation, true
 }
 
-// Warning is a weakness that does not change the verdict. If it has a Kind, a run shows one for each kind and variant, and a hunt one
-// for each kind.
+// Warning is a weakness that doesn't change the verdict. Kind and Variant are optional, and suppress duplicates: a run shows one warning
+// per kind and variant, and a hunt one per kind.
 type Warning struct{ Text, Kind, Variant string }
 
 // Run runs a check under its name. If the check panics, its verdict is UNKNOWN.
@@ -137,11 +140,11 @@ func (r Report) with(v verdict.Verdict, reason string) Report {
 	return r
 }
 
-// Lacks notes a field of x-raftlab that would accept what the store has done, so that a hunt can join those of all its runs.
+// Lacks records that the check can't pass until the user adds a field to x-raftlab. A hunt collects these fields from all its runs.
 func (r *Report) Lacks(field declare.Missing) { r.Undeclared = declare.Join(r.Undeclared, field) }
 
-// Ask is like Lacks for a time limit, and returns the reason that asks for it. On an overloaded machine, the time says nothing about the
-// store, so a hunt does not get it.
+// Ask returns a reason that asks the user to declare a longer time limit, and records the field as Lacks does. It doesn't record it if
+// the machine was overloaded, because the measured time then says nothing about the store.
 func (r *Report) Ask(rec *record.Record, field declare.Missing) string {
 	if rec.Overload.IsZero() {
 		r.Lacks(field)
@@ -149,7 +152,7 @@ func (r *Report) Ask(rec *record.Record, field declare.Missing) string {
 	return field.Why + ToAccept("this is normal", field.Line())
 }
 
-// ToAccept ends the reason of a check with the line that accepts it.
+// ToAccept returns the advice that ends a reason: the line to add to x-raftlab if the condition holds.
 func ToAccept(condition, line string) string {
 	return "; if " + condition + ", add this to x-raftlab: " + line
 }

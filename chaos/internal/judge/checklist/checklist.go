@@ -1,5 +1,13 @@
-// Package checklist is the table of the lab's own checks. The verdict, the report and `raftlab list` all follow it. The checks of a history
-// belong to its workload, and those of an application have the names of its services and invariants.
+// Package checklist describes the lab's built-in checks: the name and class of each, when it fails, and its headline in a report.
+//
+//	row := checklist.Named(checklist.Converged)
+//	row.Headline // "The nodes did not converge in time after the last heal."
+//
+// The package runs no check. The verdict, the report and `raftlab list` all read this one table, so they can't disagree. Check names
+// appear in users' known.yml, and must not change.
+//
+// Start with [Check]. others.go describes the checks that a workload or an application adds, and patterns.go has a headline for each
+// pattern, which is a kind of violation in a history, such as a stale read.
 package checklist
 
 import (
@@ -88,8 +96,8 @@ type Check struct {
 // All returns the table.
 func All() []Check { return all }
 
-// HeadlineOfCheck says what a failed check has found, if its violation has no more precise name. Of a checker that a test brings along,
-// the lab knows only the name.
+// HeadlineOfCheck returns a generic headline for a failed check, for use when its violation has no more specific one. A custom checker
+// gets a headline that only quotes its name.
 func HeadlineOfCheck(name string) string {
 	for _, other := range Others {
 		if other.Headline != "" && (slices.Contains(other.Names, name) || other.Names[0] == Function("NAME") && isOfFunction(name)) {

@@ -43,10 +43,10 @@ type tally struct {
 	inForce []record.State             // while each fault was completely in force
 	missing []string
 
-	exempt    []string // faults during which no node could lead
-	cutOff    []string // faults during which clients could not reach the leader
-	tolerated []string // faults during which the store need not serve
-	tooBrief  []string // faults that gave the store no time
+	exempt            []string // faults during which no node could lead
+	leaderUnreachable []string // faults during which clients could not reach the leader
+	tolerated         []string // faults during which the store need not serve
+	tooBrief          []string // faults that gave the store no time
 
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
 	faults, served, stale int
@@ -118,7 +118,7 @@ func (v *tally) examineFaults() {
 		case !duty.CouldServe(f, states), !duty.CouldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)
 		case !duty.CouldServe(f, reached) && v.unserved(f) != "":
-			v.cutOff = append(v.cutOff, name)
+			v.leaderUnreachable = append(v.leaderUnreachable, name)
 		default:
 			tried := *v // so that an exempt fault changes no count
 			isLacking := len(tried.lacks(f)) > 0
@@ -182,8 +182,8 @@ func (v *tally) looked() string {
 	if len(v.exempt) > 0 {
 		text += "; exempt because there was no quorum: " + strings.Join(v.exempt, ", ")
 	}
-	if len(v.cutOff) > 0 {
-		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
+	if len(v.leaderUnreachable) > 0 {
+		text += "; exempt because clients could not reach the leader: " + strings.Join(v.leaderUnreachable, ", ")
 	}
 	if len(v.tolerated) > 0 {
 		text += "; exempt because the store does not guarantee availability: " + strings.Join(v.tolerated, ", ")
@@ -203,7 +203,7 @@ func (v *tally) unserved(f fault.Record) string {
 	return starved(f, v.rec.Faults, ok, v.calm)
 }
 
-// lacks counts what happened during a fault, and returns what is missing.
+// lacks adds a fault's operations and elections to the tally, and returns what should have happened during it but didn't.
 func (v *tally) lacks(f fault.Record) (lacks []string) {
 	v.faults++
 	began := max(f.From, f.InForce)
@@ -274,7 +274,7 @@ func Starved(ok int, lasted time.Duration, usual float64) bool {
 	return lasted >= duty.ServiceMin && float64(ok) < usual*lasted.Seconds()/starvedShare
 }
 
-// calm describes the parts of the load during which no fault was in force.
+// calm summarizes the fault-free parts of the load, whose throughput is the baseline for Starved.
 type calm struct {
 	lasted time.Duration
 	ok     int // successful operations

@@ -98,7 +98,8 @@ func WithinLimit(rec *record.Record) check.Report {
 	return check.Report{}.Inconclusive("the schedule had not finished within its limit of " + rec.LimitReached.String())
 }
 
-// EarlyEnd is for a run in which no check has failed. It is UNKNOWN if the run has left out a part of its schedule because of a failure.
+// EarlyEnd is UNKNOWN if the run skipped part of its schedule because of a failure that no check confirmed. Call it only if no check has
+// failed.
 func EarlyEnd(rec *record.Record) (c check.Report) {
 	if rec.Interrupted || rec.LimitReached > 0 {
 		return check.Absent

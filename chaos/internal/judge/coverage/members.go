@@ -19,8 +19,8 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file finds what the store's members have kept a run from covering. Each function returns at most one reason, and notes in the
-// report the field of x-raftlab that would accept it.
+// This file finds gaps in coverage that concern membership, such as a node that never joined. Each function returns at most one reason.
+// If a field of x-raftlab would accept the behavior, it also records that field in the report.
 
 // leftOutByStore returns a text if the faults have begun without a node, and the store declares no autopilot. Such a node may hang in its
 // first start, which a restart by the lab repairs. An exit ends the wait for the nodes early, and is judged by itself.
@@ -52,7 +52,8 @@ func fellSilentBeforeFaults(rec *record.Record, node string) bool {
 	return len(asked) > 0 && asked[len(asked)-1].Status == nil && slices.ContainsFunc(rec.Nodes, hasFollowed)
 }
 
-// slowStart returns a text if the first start would have failed the run as a restart. No fault of the lab has taken that time.
+// slowStart returns a reason if the nodes' first start took longer than the time limit for a restart. No fault can have caused that
+// delay.
 func slowStart(rec *record.Record, c *check.Report) []string {
 	if rec.FirstStart <= (record.Bounds{}).Or(0, harness.Pace{Recovery: rec.Recovery}).Converge {
 		return nil
@@ -82,8 +83,8 @@ func unseenNewcomer(rec *record.Record) []string {
 		"add `applied` to the status, or remove the spare nodes"}
 }
 
-// droppedByStore returns a text if the store has taken a vote that no fault and no command has taken, and declares no autopilot. The lab
-// demands less of such a node, and of a majority without it.
+// droppedByStore returns a reason if the store demoted or removed a voter on its own, and declares no autopilot. This weakens the run,
+// because the lab requires less of a node that isn't a voter.
 func droppedByStore(rec *record.Record, report *check.Report) []string {
 	if rec.Autopilot || len(rec.Faults) == 0 {
 		return nil

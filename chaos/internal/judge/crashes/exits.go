@@ -7,6 +7,9 @@
 // restart nodes. The checks here only report its verdicts. A line in a log, in contrast, is a violation of its own: [Reports] finds them
 // all, and the table of package expected tolerates those that a fault, an exit or a declaration explains.
 //
+// A report is a log line that indicates a bug, such as a panic or a data race. The last words of an exit are the lines that the process
+// logged as it exited. The last look is the lab's probe of each process after the last heal.
+//
 // Start with [Healed] for exits, and with [Panics] for logs.
 package crashes
 
@@ -154,8 +157,8 @@ func Unhealed(rec *record.Record) []control.Interval {
 	return times
 }
 
-// IsPlainExit reports whether a check has failed for an exit, and none of these bugs was logged. That is the only failure that a blocked
-// attempt can cause, because it ends the run within a second.
+// IsPlainExit reports whether the named check failed because of an exit, without a bug in the logs. This is the only failure that a
+// blocked attempt to leave the private copy (record.Failures.Blocked) can cause, because that ends the run within a second.
 func IsPlainExit(rec *record.Record, name string, bugs []verdict.Bug) bool {
 	if rec.Application == nil {
 		return name == checklist.Healed && len(bugs) == 0
@@ -188,7 +191,8 @@ func unrecordedExits(rec *record.Record) (all []logs.Exit) {
 	return all
 }
 
-// lastLook returns Record.Healed without the dead nodes whose exits are in the record. One that has not crashed is a problem of the lab.
+// lastLook returns the state of the processes after the last heal, without the dead nodes whose exits are already recorded. If such an
+// exit was expected, the lab failed to restart the node, which is added to the problems.
 func lastLook(rec *record.Record) (h record.Healed) {
 	if rec.Healed == nil {
 		return h
@@ -255,7 +259,8 @@ func forcedKills(rec *record.Record) (kills []exits.Judged) {
 	return kills
 }
 
-// toDeclareExits ends a reason with the line that accepts the kills, and the crashes at an occasion.
+// toDeclareExits returns advice with the `exits` line that would accept the forced kills, and the crashes that have a known trigger. It's
+// empty if there are none.
 func toDeclareExits(rec *record.Record) string {
 	var patterns []string
 	for _, e := range slices.Concat(crashes(rec), forcedKills(rec)) {

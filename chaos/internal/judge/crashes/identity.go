@@ -15,7 +15,8 @@ import (
 
 // This file reads from the logs what tells one bug from another. None of it changes a verdict.
 
-// Bugs returns the first report of each kind, without those for which an exit stands.
+// Bugs returns the first report of each kind in the logs. It omits a report that is the reason of an exit, which is listed with that
+// exit.
 func Bugs(rec *record.Record, reports []Report, exits []logs.Exit) (bugs []verdict.Bug) {
 	for _, log := range rec.NodeLogs {
 		for _, b := range firstOfEachKind(reportsOf(log.Node, reports)) {
@@ -63,7 +64,8 @@ func Identify(rec *record.Record, reports []Report, result *verdict.Result) {
 	}
 }
 
-// Exceptions warns of those in the logs of an application. A framework prints what a handler has not caught, and goes on.
+// Exceptions returns a warning for each kind of exception in an application's logs. They aren't failures, because frameworks log uncaught
+// exceptions and keep running.
 func Exceptions(rec *record.Record) (warnings []check.Warning) {
 	for _, e := range logs.Exceptions(rec.LogTexts()) {
 		warnings = append(warnings, check.Warning{Text: "an exception in the log of " + e.String(), Kind: e.Node + ": " + logs.KindOf(e.Line)})

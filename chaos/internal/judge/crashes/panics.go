@@ -25,8 +25,8 @@ import (
 	"raftlab/internal/text/mask"
 )
 
-// This file finds the reports of bugs in the logs, and has the predicates that may explain one. Words only say what a report is about: each
-// explanation also needs a fault, an exit or a declaration.
+// This file finds bug reports in the logs, and has the predicates with which package expected tolerates some of them. The text of a
+// report is never enough for that: there must also be a fault, an exit or a declaration that explains it.
 
 // Panics is the check "no panic in any log". It gets the Reports that the table has not tolerated.
 func Panics(rec *record.Record, reports []Report) check.Report {
@@ -101,7 +101,7 @@ func reportsOf(node string, all []Report) []Report {
 	return sets.Filter(all, func(r Report) bool { return r.node == node })
 }
 
-// Reports returns those of all logs, log by log.
+// Reports returns the bug reports in the logs of all nodes, grouped by node.
 func Reports(rec *record.Record) (all []Report) {
 	for _, log := range rec.NodeLogs {
 		all = append(all, reportsIn(rec, log)...)
@@ -152,7 +152,8 @@ func between(reports []Report, from, to int) (part []*Report) {
 	return part
 }
 
-// markLastWords gives each line among the last words of an exit one report, because the node may have written the same line before.
+// markLastWords links each allowed exit of a node to the reports among its last words. Each line claims only one report, because the node
+// may have logged the same line at another time.
 func markLastWords(rec *record.Record, reports []Report, node string) {
 	for _, e := range sets.Filter(rec.JudgedExits(), func(e exits.Judged) bool { return e.Node == node && e.IsAllowed() }) {
 		for _, first := range e.Reports {
@@ -185,9 +186,8 @@ func NamesDiskError(rec *record.Record, r Report) bool {
 	})
 }
 
-// BelongsToExit accepts the reports with which a node has ended on purpose. Those of a declared exit are no bugs. The warning of an expected
-// exit stands for the stack that its logger has added. An expected error that has ended the process is the reason of that exit, and no
-// second failure.
+// BelongsToExit reports whether a bug report is part of an exit, and so no separate failure. That holds for the last words of a declared
+// exit, for the stack trace that a logger adds to an expected exit, and for an error that is itself the reason of the exit.
 func BelongsToExit(rec *record.Record, r Report) bool {
 	if e := r.lastWordsOf; e != nil && (e.Verdict == exits.Declared || r.IsStack() || r.OfPeer) {
 		return true

@@ -121,8 +121,8 @@ func LeftBehind(rec *record.Record) check.Report {
 	return c
 }
 
-// LacksNodes reports whether a check says nothing about the system, because the lab has killed the nodes to end the run.
-// A wrong answer stays wrong.
+// LacksNodes reports whether a check's result is meaningless because the lab killed the nodes to end the run. A safety violation that was
+// already observed still counts.
 func LacksNodes(rec *record.Record, c check.Report) bool {
 	switch {
 	case rec.Halt == nil:

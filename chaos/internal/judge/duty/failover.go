@@ -13,7 +13,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// This file decides whether a store must replace a lost leader, and under which faults it has promised to serve.
+// This file decides whether a store must replace a lost leader, and under which faults it guarantees availability.
 
 // holdsElections reports whether the system declares that it replaces its leader, or its nodes show this. A role and a term alone do
 // not, because any database with a primary reports them. A store with other services may leave its elections to them.
@@ -78,14 +78,16 @@ func (m *Model) withoutFailover() (times []control.Interval) {
 	return times
 }
 
-// Needs returns the promises without which a store need not serve in a state. A removed node can disturb the others only by elections.
+// Needs returns the optional guarantees, such as availability during a partial partition, that a store must make for service to be
+// required in a state. The guarantee about removed nodes is needed only if there were repeated elections, because a removed node can't
+// disturb the others in any other way.
 func Needs(rec *record.Record, s record.State) []liveness.Promise {
 	return slices.DeleteFunc(record.Needed(s.Effects), func(p liveness.Promise) bool {
 		return p == liveness.RemovedNodes && rec.KnowsLeader() && liveness.Campaigns(rec.Observed, s.Interval) < 2
 	})
 }
 
-// FirstTolerated returns the first of some promises that the store does not make.
+// FirstTolerated returns the first of the needed guarantees that the store doesn't make.
 func FirstTolerated(rec *record.Record, needed []liveness.Promise) (p liveness.Promise, found bool) {
 	i := slices.IndexFunc(needed, func(p liveness.Promise) bool { return slices.Contains(rec.Tolerated, string(p)) })
 	if i < 0 {

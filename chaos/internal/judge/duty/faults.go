@@ -13,7 +13,7 @@ import (
 // This file says what a single line of the schedule lets the lab expect: successful operations, or an election. The check "coverage" asks
 // this, so it counts only what was certainly in force.
 
-// Phase selects the part of each line of the schedule for which the coverage has expectations.
+// Phase selects how much of a fault's duration and effect StatesIn counts.
 type Phase int
 
 const (
@@ -86,9 +86,8 @@ func lasted(f fault.Record, states []record.State, least time.Duration, holds fu
 	return longest >= min(least, f.To-f.From)
 }
 
-// Hurried reports whether the schedule gave the store no chance to serve clients during a fault. The fault was brief, or short and
-// too slow for a majority, or other faults began, ended, slowed a majority down or stopped the clients in every part of it that is long
-// enough. The states are those at worst.
+// Hurried reports whether the schedule gave the store no chance to serve clients during a fault. Either the fault was brief, or no part
+// of it had a working majority and active clients for long enough, as when other faults overlap it. Pass the states from StatesAtWorst.
 func (m *Model) Hurried(f fault.Record, states []record.State) bool {
 	from := max(f.From, f.InForce)
 	idle := m.Times(Idle)

@@ -101,10 +101,10 @@ func (m *Model) isAlone(f fault.Record) bool {
 // servingIn returns the voters that form a majority in which each reaches all others. If a partition leaves a bridge, it returns none.
 func servingIn(s record.State) []string {
 	connected := s.Connected()
-	isCutOffInside := func(l control.Link) bool {
+	isInternalCut := func(l control.Link) bool {
 		return slices.Contains(connected, l.From) && slices.Contains(connected, l.To)
 	}
-	if !s.Quorum() || s.IsDirected || slices.ContainsFunc(s.Lost.Cut, isCutOffInside) {
+	if !s.Quorum() || s.IsDirected || slices.ContainsFunc(s.Lost.Cut, isInternalCut) {
 		return nil
 	}
 	return connected

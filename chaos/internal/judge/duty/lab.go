@@ -11,7 +11,7 @@ import (
 
 // This file finds the periods in which the lab itself kept clients from being served.
 
-// afterEnd returns the time in which the lab no longer gave the cluster a chance.
+// afterEnd returns the time after the lab began to stop the run early, if it did.
 func afterEnd(rec *record.Record) []control.Interval {
 	switch {
 	case rec.Decided != nil:
@@ -22,7 +22,8 @@ func afterEnd(rec *record.Record) []control.Interval {
 	return nil
 }
 
-// addDirected adds the times of plans outside of their spans. A plan then passes single messages, holds the clients back or runs a storm.
+// addDirected adds the periods in which a plan was in control and required no progress. It then delivers messages one by one, holds the
+// clients back, or injects random faults.
 func (m *Model) addDirected() {
 	var directed []control.Interval
 	for _, e := range m.Timeline.Effects {
@@ -52,8 +53,8 @@ func idle(rec *record.Record) (times []control.Interval) {
 	return intervals.Merged(times)
 }
 
-// bursts returns the moments at which a fault struck a store that had no time to recover from an earlier one. A wait begins anew at each of
-// them. A store that does not recover still exceeds its bounds after the last one.
+// bursts returns the moments at which a fault hit before the store could recover from an earlier one. The timer of a wait restarts at
+// each. A store that never recovers still exceeds its time limit after the last one.
 func bursts(rec *record.Record) (moments []control.Interval) {
 	for _, f := range rec.Faults {
 		early := func(o fault.Record) bool {
@@ -75,7 +76,7 @@ func bursts(rec *record.Record) (moments []control.Interval) {
 	return intervals.Merged(moments)
 }
 
-// choseNodes returns the times in which no client was free to try all nodes.
-func choseNodes(rec *record.Record) []control.Interval {
+// pinnedTimes returns the times in which no client was free to try all nodes.
+func pinnedTimes(rec *record.Record) []control.Interval {
 	return append(record.TimesOf(rec.Faults, func(f fault.Record) bool { return f.Fault.Directs() }), rec.Audits...)
 }

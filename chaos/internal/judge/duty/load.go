@@ -59,7 +59,8 @@ func (l Load) Nodes() (nodes []string) {
 	return nodes
 }
 
-// Listened reports whether an operation is a successful watch or stale read. It shows neither that the store works nor that the client waits.
+// Listened reports whether an operation is a successful watch or stale read. These need no quorum, so they show neither progress nor a
+// stall.
 func Listened(op linearizability.Operation) bool {
 	return op.Outcome == linearizability.OK && liveness.NeedsNoMajority(&op)
 }

@@ -105,7 +105,7 @@ type unreadyTime struct {
 // UnreadyTimes are the times in which nodes have said that they are not ready.
 type UnreadyTimes []unreadyTime
 
-// Unready returns those of all nodes.
+// Unready returns the times in which each node reported that it wasn't ready.
 func Unready(rec *record.Record) (times UnreadyTimes) {
 	for node, samples := range rec.Samples {
 		wasUnready := false
@@ -134,7 +134,8 @@ func (times UnreadyTimes) During(i control.Interval) (nodes []string) {
 	return slices.Compact(nodes)
 }
 
-// TimeOfDeadlock returns the time of a stall that a correct store may have if a storm meets a change between two voters and one.
+// TimeOfDeadlock returns the interval of a deadlock, which a correct store can enter if random faults hit a membership change between two
+// voters and one.
 func TimeOfDeadlock(d chain.Deadlock) control.Interval {
 	return control.Interval{From: d.From, To: cmp.Or(d.To, intervals.Always.To/2)}
 }
@@ -149,7 +150,8 @@ func (m *Model) deadlocked() (times []control.Interval) {
 	return times
 }
 
-// keptLeader reports whether one node has led the highest term, and could reach the others, in the whole second half of a time.
+// keptLeader reports whether one node was the leader of the highest term, and could reach a majority, throughout the second half of an
+// interval.
 func (m *Model) keptLeader(during control.Interval) bool {
 	var end time.Duration
 	for _, samples := range m.rec.Samples {
@@ -169,13 +171,13 @@ func (m *Model) keptLeader(during control.Interval) bool {
 
 	for node, samples := range m.rec.Samples {
 		late := sets.Filter(samples, func(s monitoring.Sample) bool { return during.From <= s.At && s.At <= during.To })
-		doesNotLead := func(s monitoring.Sample) bool {
+		isNotLeader := func(s monitoring.Sample) bool {
 			return s.Status == nil || s.Status.Role != "leader" || s.Status.Term != highest
 		}
-		cutsOff := func(s record.State) bool {
+		isolatesNode := func(s record.State) bool {
 			return intervals.Overlap(s.Interval, during) && !s.IsDirected && s.Lost.Loses(node, s.Voters)
 		}
-		if len(late) > 1 && !slices.ContainsFunc(late, doesNotLead) && !slices.ContainsFunc(m.States, cutsOff) {
+		if len(late) > 1 && !slices.ContainsFunc(late, isNotLeader) && !slices.ContainsFunc(m.States, isolatesNode) {
 			return true
 		}
 	}

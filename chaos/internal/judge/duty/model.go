@@ -1,4 +1,4 @@
-// Package duty is the one model of who had to serve, and when.
+// Package duty works out when each node of a run was required to serve clients. All liveness checks share this model.
 //
 //	model := duty.Of(rec, exits, unhealed)
 //	model.Times(duty.Progress)          // when the rule of progress demanded nothing of the cluster
@@ -9,11 +9,15 @@
 // idle clients, and is computed once, from the record alone. Checks differ only in their limits: the set of causes that they accept, and
 // the time that they allow for a recovery. raftd's guarantees are this model with the strictest limits.
 //
-// A period must never excuse the stall that it measures, so each keeps to three rules:
+// A period must never hide the stall that a check is looking for, so each follows three rules:
 //
 //   - Its length is declared, or measured from the same kind of event.
 //   - It covers what the lab is doing, never the time in which the lab waits for the store.
 //   - It covers only the nodes that the lab acts on, and ends as soon as they are seen to work.
+//
+// A plan is a scripted sequence of faults from package chain. A span is a part of a plan in which the lab leaves the cluster alone and
+// requires progress; the rest of the plan is directed. A storm is a burst of random faults. An autopilot is a store's own, automatic
+// management of its membership or leadership.
 //
 // Start with [Of], which names the function behind each cause. A model does not change after that.
 package duty
@@ -71,7 +75,7 @@ const (
 	ShortOfVoters = UnknownVoters | TooFewVoters
 )
 
-// The limits of the checks: the causes that each of them accepts.
+// Each of these sets has the causes that one kind of check tolerates.
 const (
 	// Progress is for the cluster as a whole, which must serve whenever a majority is connected.
 	Progress = Stopping | Leaderless | NotForwarded | Directed | Idle | Burst | Deadlocked | ShortOfVoters
@@ -136,7 +140,7 @@ func Of(rec *record.Record, exits []logs.Exit, unhealed []control.Interval) *Mod
 	m.addDirected()
 	m.add(Idle, idle(rec)...)
 	m.add(Burst, bursts(rec)...)
-	m.add(Pinned, choseNodes(rec)...)
+	m.add(Pinned, pinnedTimes(rec)...)
 	for _, c := range rec.Commands.Commands {
 		m.add(Commanded, control.Interval{From: c.From, To: c.To + NoticedWithin})
 	}
@@ -183,7 +187,7 @@ func (m *Model) Times(causes Cause) (times []control.Interval) {
 	return intervals.Merged(times)
 }
 
-// Owed returns the times in which none of the causes was present.
+// Owed returns the times in which service was required, because none of the causes was present.
 func (m *Model) Owed(causes Cause) []control.Interval {
 	return intervals.Outside(intervals.Always, m.Times(causes))
 }

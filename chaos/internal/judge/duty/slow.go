@@ -70,8 +70,8 @@ func starved(rec *record.Record) (times []control.Interval) {
 	return times
 }
 
-// slowLeaders returns the times in which a node led that a fault had made very slow or hard to reach. Raft does not replace a leader that sends
-// heartbeats, although each operation may then take longer than a client waits.
+// slowLeaders returns the times in which a fault made the leader very slow or hard to reach. Raft doesn't replace a leader that still
+// sends heartbeats, even if every operation times out.
 func slowLeaders(rec *record.Record) (times []control.Interval) {
 	for _, f := range rec.Injections() {
 		impact := f.Fault.Kind.Type().Impact
@@ -81,21 +81,21 @@ func slowLeaders(rec *record.Record) (times []control.Interval) {
 			continue
 		}
 
-		mayLead := f.Leader == "" && !rec.KnowsLeader()
-		if mayLead || slices.Contains(f.Nodes, f.Leader) {
-			times = append(times, reign(rec, f.From, max(f.To, f.HealedAt), f.Term))
+		mayBeLeader := f.Leader == "" && !rec.KnowsLeader()
+		if mayBeLeader || slices.Contains(f.Nodes, f.Leader) {
+			times = append(times, leadershipDuring(rec, f.From, max(f.To, f.HealedAt), f.Term))
 		}
 		for _, e := range rec.Observed.Elections {
 			if e.At >= f.From && slices.Contains(f.Nodes, e.Node) {
-				times = append(times, reign(rec, e.At, max(f.To, f.HealedAt), e.Term))
+				times = append(times, leadershipDuring(rec, e.At, max(f.To, f.HealedAt), e.Term))
 			}
 		}
 	}
 	return slices.DeleteFunc(times, func(i control.Interval) bool { return i.To <= i.From })
 }
 
-// reign returns the part of a time in which the leader of a term stayed in office.
-func reign(rec *record.Record, from, to time.Duration, term uint64) control.Interval {
+// leadershipDuring returns the part of a time in which the leader of a term stayed in office.
+func leadershipDuring(rec *record.Record, from, to time.Duration, term uint64) control.Interval {
 	for _, gap := range rec.Gaps {
 		if gap.To > from && !rec.WithInferred().Observed.Inferred {
 			to = min(to, gap.From)

@@ -101,7 +101,7 @@ func (m *Model) firstSignOfWork(node string, during control.Interval) time.Durat
 // cause an election. The interval begins when the fault is completely in force. It ends with the next election, or with the heal if
 // the old leader leads until then. A fault that ends nodes later adds no interval, because the monitor notices when the leader ends.
 func TimesWithoutLeader(t record.Timeline, seen monitoring.Observed) []control.Interval {
-	gaps := slices.Concat(seen.Leaderless, leaderCutOff(t, seen.Elections), electionsOfPlans(t))
+	gaps := slices.Concat(seen.Leaderless, leaderIsolated(t, seen.Elections), electionsOfPlans(t))
 	for _, e := range t.Effects {
 		gaps = append(gaps, e.Leaderless(seen)...)
 	}
@@ -121,8 +121,8 @@ func TimesWithoutLeader(t record.Timeline, seen monitoring.Observed) []control.I
 	return intervals.Merged(gaps)
 }
 
-// leaderCutOff returns the times between the spans of chains in which cuts kept the latest leader from a majority.
-func leaderCutOff(t record.Timeline, elections []monitoring.Election) (gaps []control.Interval) {
+// leaderIsolated returns the times between the spans of chains in which cuts kept the latest leader from a majority.
+func leaderIsolated(t record.Timeline, elections []monitoring.Election) (gaps []control.Interval) {
 	for _, s := range record.States(t.Effects) {
 		leader, untilNext := liveness.LeaderAt(elections, s.Interval)
 		cuts := fault.Effect{Cut: s.Lost.Cut}

@@ -14,7 +14,7 @@ import (
 // This file applies the table in two steps. Rules that take time out of a wait shorten it first. Then the first rule that explains
 // all that is left decides.
 
-// clock says what the times of a cause do to a wait.
+// clock says how the periods of a cause affect the timer of a wait.
 type clock int
 
 const (
@@ -34,7 +34,7 @@ func (t Table) Apply(v check.Violation, ledger *Ledger) (rulings []check.Ruling)
 	parts, shortenings := t.shorten(v)
 	for _, part := range parts {
 		ruling := check.Ruling{Violation: part, Verdict: verdict.Pass}
-		if t.isTooMuch(part) {
+		if t.exceedsLimit(part) {
 			ruling = t.decide(part, ledger)
 		}
 		rulings = append(rulings, ruling)
@@ -49,7 +49,7 @@ func (t Table) Apply(v check.Violation, ledger *Ledger) (rulings []check.Ruling)
 	return rulings
 }
 
-// shortening says that a rule has taken time from a wait which was too long.
+// shortening records that a rule subtracted time from a wait that exceeded its limit.
 type shortening struct {
 	check.Violation
 	rule     Rule
@@ -74,8 +74,8 @@ func (t Table) shorten(v check.Violation) (parts []check.Violation, shortenings 
 		for _, part := range parts {
 			rest, isChanged := t.without(r, part)
 			left = append(left, rest...)
-			if isChanged && t.isTooMuch(part) {
-				shortenings = append(shortenings, shortening{part, r, !slices.ContainsFunc(rest, t.isTooMuch)})
+			if isChanged && t.exceedsLimit(part) {
+				shortenings = append(shortenings, shortening{part, r, !slices.ContainsFunc(rest, t.exceedsLimit)})
 			}
 		}
 		parts = left
@@ -83,7 +83,8 @@ func (t Table) shorten(v check.Violation) (parts []check.Violation, shortenings 
 	return parts, shortenings
 }
 
-// decide finds the first rule after which nothing of a violation fails. Several causes may share a wait between them.
+// decide returns the ruling of the first rule that explains what remains of a violation, or FAIL if none does. Several rules can each
+// explain a part of one wait.
 func (t Table) decide(v check.Violation, ledger *Ledger) check.Ruling {
 	isHarmless := on(func(w progress.Wait) bool { return !t.waits.IsOverdue(w) || !t.waits.IsProven(w) })
 
@@ -121,8 +122,8 @@ func (r Rule) rulingOn(v check.Violation) check.Ruling {
 	}}
 }
 
-// isTooMuch is false only for a wait within its limit.
-func (t Table) isTooMuch(v check.Violation) bool {
+// exceedsLimit reports whether a violation needs a ruling. All do, except a wait that is within its time limit.
+func (t Table) exceedsLimit(v check.Violation) bool {
 	w, isWait := v.Evidence.(progress.Wait)
 	return !isWait || t.waits.IsOverdue(w)
 }
@@ -137,7 +138,7 @@ func (t Table) timesOf(cause duty.Cause) []control.Interval {
 	return times
 }
 
-// without returns what a rule leaves of a violation.
+// without returns the parts of a violation that a rule doesn't explain.
 func (t Table) without(r Rule, v check.Violation) (rest []check.Violation, isChanged bool) {
 	unchanged := []check.Violation{v}
 	w, isWait := v.Evidence.(progress.Wait)

@@ -14,7 +14,7 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// This file has the words in which the rows of the table are written, and the causes that concern a whole run.
+// This file has the constructors for the rows of the table, and the predicates for causes that concern a whole run.
 
 func pass(kinds ...checklist.Failure) columns    { return columns{}.pass(kinds...) }
 func unknown(kinds ...checklist.Failure) columns { return columns{}.with(verdict.Unknown, kinds) }
@@ -43,7 +43,7 @@ func in[E any](rec *record.Record, fits func(*record.Record, E) bool) func(check
 	return on(func(evidence E) bool { return fits(rec, evidence) })
 }
 
-// throughout is for a cause that was present in the whole run, or never.
+// throughout returns a Rule.meets function for a cause that was present either during the whole run or not at all.
 func throughout(present bool) func(check.Violation) []control.Interval {
 	return func(check.Violation) []control.Interval { return intervals.Whole(present) }
 }
@@ -56,12 +56,14 @@ func because(cause string, kind checklist.Failure, fits func(check.Violation) bo
 	return Rule{Cause: cause, verdicts: pass(kind), fits: fits, warn: warn}
 }
 
-// autopilot is for what a store does by itself. It is a failure unless the project declares an autopilot.
+// autopilot returns a rule that tolerates an automatic change of the membership or the leader, with a warning, if the project declares an
+// autopilot.
 func autopilot[E any](rec *record.Record, habit string, kind checklist.Failure, fits func(*record.Record, E) bool) Rule {
 	return because("the declared autopilot may "+habit, kind, on(func(evidence E) bool { return rec.Autopilot && fits(rec, evidence) }))
 }
 
-// adding is for a failure that is not proven. Its check is not Excused, so a hunt does not try to confirm it.
+// adding returns a Rule.says function that appends text to the reason of an unproven failure. It doesn't mark the check as Excused, so a
+// hunt won't try to confirm it.
 func adding(text string) func(check.Violation, check.Report) check.Report {
 	return func(_ check.Violation, c check.Report) check.Report {
 		c.Reason += text
@@ -74,8 +76,8 @@ func mayFollowFromEnd(rec *record.Record, c check.Report) bool {
 	return rec.BrokeOff() || rec.Failed.Blocked && c.IsPlainExit
 }
 
-// sayBroken rewords a failure in a run that broke off.
-func sayBroken(_ check.Violation, c check.Report) check.Report {
+// sayAborted rewords a failure in a run that broke off.
+func sayAborted(_ check.Violation, c check.Report) check.Report {
 	c.Excused = true
 	c.Reason = fmt.Sprintf("the check %q had already failed: %s", c.Name, humanize.Printable(c.Reason))
 	return c

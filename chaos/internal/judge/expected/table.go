@@ -10,6 +10,8 @@
 // The table only assigns verdicts. Package duty knows when a cause was present, and the package of a check knows what its evidence
 // means. Each ruling that changes a result goes into the [Ledger], which the console, the report and the hunt show.
 //
+// A wait is a period in which the cluster made no progress (progress.Wait). A ruling is the table's decision on one violation.
+//
 // Start with [For], which lists the rows. apply.go applies them.
 package expected
 
@@ -28,8 +30,8 @@ import (
 
 // Table is the table for one run.
 type Table struct {
-	// Rules are in the order in which they apply. The first that explains a violation decides. So a rule that warns follows the silent
-	// ones, and a rule that leaves a doubt follows those that leave none.
+	// Rules are in order of precedence: the first that explains a violation decides. So rules that warn come after the silent ones, and rules
+	// that make a check inconclusive come after those that let it pass.
 	Rules []Rule
 
 	model *duty.Model
@@ -150,7 +152,7 @@ func For(rec *record.Record, model *duty.Model, waits *progress.Waits) Table {
 			fits: waits.IsBacklogged, says: waits.SayBacklogged},
 
 		// The whole run.
-		{Cause: "the lab could not finish the run", verdicts: columns{failed: verdict.Environment}, fits: in(rec, mayFollowFromEnd), says: sayBroken},
+		{Cause: "the lab could not finish the run", verdicts: columns{failed: verdict.Environment}, fits: in(rec, mayFollowFromEnd), says: sayAborted},
 		{Cause: "the lab killed the nodes to stop the run", verdicts: columns{failed: verdict.Nothing}, fits: in(rec, crashes.LacksNodes)},
 		{Cause: "an undeclared reply may have been a success", verdicts: unknown(failed), fits: in(rec, mayLackSuccesses),
 			says: adding("; however, an undeclared reply may have been a success")},

@@ -4,8 +4,8 @@
 //	for _, report := range history.Checks(ctx, rec) { ... } // "linearizable", then "log order"
 //
 // The checkers themselves live in package linearizability, where `raftlab check` uses them without a run. This package adds what only a
-// run knows. With the statuses and the faults, package anomaly names each kind of violation and its guilty operations, and moments.go
-// turns these into the Moments of the report.
+// run knows. Package anomaly uses the statuses and the faults to classify each violation, and moments.go turns the result into moments. A
+// moment (verdict.Moment) is a violation with the operations that prove it, and the time at which the last of them ended.
 //
 // Start with [Checks].
 package history

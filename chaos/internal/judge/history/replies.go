@@ -89,10 +89,10 @@ func ServerErrors(rec *record.Record) check.Report {
 
 // Records is UNKNOWN unless the history file is complete and unchanged.
 func Records(rec *record.Record) check.Report {
-	doubt, compared := records.File{History: rec.History, Written: &rec.Written, Failed: rec.Failed.Files, Changed: rec.Changed}.Check()
+	problem, compared := records.File{History: rec.History, Written: &rec.Written, Failed: rec.Failed.Files, Changed: rec.Changed}.Check()
 	c := check.Passing(len(rec.History.Operations), compared)
-	if doubt != "" {
-		return c.Inconclusive(doubt)
+	if problem != "" {
+		return c.Inconclusive(problem)
 	}
 	return c
 }

@@ -35,8 +35,8 @@ func Majority(rec *record.Record) check.Report {
 		return check.Absent
 	}
 
-	found, judged := withoutMajority(rec)
-	c := check.Passing(judged, humanize.Count(judged, "leader commit"))
+	found, checked := withoutMajority(rec)
+	c := check.Passing(checked, humanize.Count(checked, "leader commit"))
 	if found == nil {
 		return c
 	}
@@ -121,39 +121,40 @@ func lacks(rec *record.Record, node string, c commit) bool {
 	return end < c.index && !slices.ContainsFunc(rec.Ends.Exits, endedMeanwhile)
 }
 
-// firstDoubts returns the first voters, each with the time from which it may have lost its vote.
-func firstDoubts(rec *record.Record) map[string]time.Duration {
-	doubts := map[string]time.Duration{}
+// certainVotersUntil returns, for each initial voter, the time until which it certainly had a vote. It's empty for a store with an
+// autopilot, which can remove a voter at any time.
+func certainVotersUntil(rec *record.Record) map[string]time.Duration {
+	votesUntil := map[string]time.Duration{}
 	if rec.Autopilot {
-		return doubts
+		return votesUntil
 	}
 	for _, node := range sets.Except(rec.Faults[0].Voters(), rec.Unjoined) {
-		doubts[node] = intervals.Always.To
+		votesUntil[node] = intervals.Always.To
 	}
 
-	doubt := func(node string, from time.Duration) {
-		if at, isFirstVoter := doubts[node]; isFirstVoter {
-			doubts[node] = min(at, from)
+	mayLoseVote := func(node string, from time.Duration) {
+		if at, isFirstVoter := votesUntil[node]; isFirstVoter {
+			votesUntil[node] = min(at, from)
 		}
 	}
 	for _, f := range rec.Injections() {
 		if f.RemovesNodes() || f.Fault.Kind.Type().Impact.Members == fault.Rejoins {
 			for _, node := range f.Nodes {
-				doubt(node, f.From)
+				mayLoseVote(node, f.From)
 			}
 		}
 	}
 	for _, c := range rec.Commands.Commands {
 		if c.Name == harness.RemoveTask || c.Name == harness.LearnerTask {
-			doubt(c.Other, c.From)
+			mayLoseVote(c.Other, c.From)
 		}
 	}
 	for _, change := range rec.Members {
 		if change.Standing != roster.Voter {
-			doubt(change.Node, change.From)
+			mayLoseVote(change.Node, change.From)
 		}
 	}
-	return doubts
+	return votesUntil
 }
 
 // lacksVoteAt reports whether the store had removed a node or made it a learner before a commit, and nothing can have given it a vote since.
@@ -177,8 +178,8 @@ func lacksVoteAt(rec *record.Record, node string, c commit) bool {
 	return true
 }
 
-// withoutMajority returns a finding for the first commit that too few nodes can hold, and the number of commits that it could judge.
-func withoutMajority(rec *record.Record) (first *monitoring.Finding, judged int) {
+// withoutMajority returns a finding for the first commit that too few nodes can have stored, and the number of commits that it checked.
+func withoutMajority(rec *record.Record) (first *monitoring.Finding, checked int) {
 	nodes := sets.Union(rec.Faults[0].Members, slices.Sorted(maps.Keys(rec.Samples)))
 	var commits []commit
 	for _, node := range nodes {
@@ -186,14 +187,14 @@ func withoutMajority(rec *record.Record) (first *monitoring.Finding, judged int)
 	}
 	slices.SortStableFunc(commits, func(a, b commit) int { return cmp.Compare(a.To, b.To) })
 
-	doubts := firstDoubts(rec)
+	votesUntil := certainVotersUntil(rec)
 	for _, c := range commits {
-		certain := sets.Filter(nodes, func(node string) bool { return doubts[node] > c.To })
+		certain := sets.Filter(nodes, func(node string) bool { return votesUntil[node] > c.To })
 		voters := cmp.Or(c.voters, len(certain))
 		if voters < 2 || c.From < rec.Faults[0].From { // before the first fault, the cluster may still be forming
 			continue
 		}
-		judged++
+		checked++
 
 		exists := func(node string) bool {
 			return len(rec.Samples[node]) == 0 || rec.Samples[node][0].At <= c.To+time.Second
@@ -213,8 +214,8 @@ func withoutMajority(rec *record.Record) (first *monitoring.Finding, judged int)
 		if len(lacking) > 0 && 2*holders <= voters {
 			text := fmt.Sprintf("%s committed index %d in term %d, although at most %d of %d voters had it; the logs of %s ended before it",
 				c.leader, c.index, c.term, holders, voters, humanize.List(lacking))
-			return &monitoring.Finding{At: c.To, Rule: checklist.Majority, Text: text}, judged
+			return &monitoring.Finding{At: c.To, Rule: checklist.Majority, Text: text}, checked
 		}
 	}
-	return nil, judged
+	return nil, checked
 }

@@ -85,8 +85,8 @@ func isCurrent(rec *record.Record, v operator.View, writes duty.Load) bool {
 // electionSeenWithin is two intervals of the monitor.
 const electionSeenWithin = 200 * time.Millisecond
 
-// reignAt returns the part of an interval that had the same leader as the time `at`.
-func reignAt(rec *record.Record, at time.Duration, reign control.Interval) control.Interval {
+// leadershipAt returns the part of an interval that had the same leader as the time `at`.
+func leadershipAt(rec *record.Record, at time.Duration, reign control.Interval) control.Interval {
 	for _, e := range rec.Observed.Elections {
 		if e.At > at {
 			reign.To = min(reign.To, e.At-electionSeenWithin)
@@ -103,7 +103,7 @@ func WasUndoneOnPurpose(rec *record.Record, lost Contradiction) bool {
 	c := lost.command
 	v := lost.view
 	since := control.Interval{From: c.To, To: v.From}
-	committedUnder := func(at time.Duration) bool { return at > 0 && lost.writes.Succeeded(reignAt(rec, at, since)) }
+	committedUnder := func(at time.Duration) bool { return at > 0 && lost.writes.Succeeded(leadershipAt(rec, at, since)) }
 	wasCommitted := c.Effect == operator.Seen && (committedUnder(c.From) || committedUnder(c.Confirmed))
 
 	isOfLeader := slices.ContainsFunc(rec.Commands.Views, func(other operator.View) bool {

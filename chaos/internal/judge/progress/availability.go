@@ -87,7 +87,7 @@ func (a *availability) conclude(terms []check.Ruling, tolerated []record.Excuse)
 	if reason := cmp.Or(slowFailover(a.rec, &c), unforwardedWrite(a.rec, a.model)); reason != "" {
 		return c.Inconclusive(reason)
 	}
-	return a.unlessUnjudged(c, tolerated)
+	return a.unlessFailoverUnknown(c, tolerated)
 }
 
 // checkStalls fails for the waits that the table has not tolerated. Of waits that overlap, only the first kind is a stall.
@@ -111,24 +111,25 @@ func (a *availability) checkStalls() check.Report {
 		}
 	}
 	if len(all) == 0 {
-		return a.withDoubt(c)
+		return a.withUnconfirmed(c)
 	}
 	return c.Fails(strings.Join(reasons, "; and "))
 }
 
-// withDoubt lets the first wait that is UNKNOWN decide the check. A proven stall comes before a wait that the history does not confirm.
-func (a *availability) withDoubt(c check.Report) check.Report {
-	doubts := sets.Filter(a.rulings, func(r check.Ruling) bool { return r.Verdict != verdict.Pass })
-	for _, r := range doubts {
+// withUnconfirmed returns the report for a run in which no wait fails outright. The first inconclusive wait decides the verdict, with
+// preference for one that the history proves. If there is none, c is returned unchanged.
+func (a *availability) withUnconfirmed(c check.Report) check.Report {
+	unconfirmed := sets.Filter(a.rulings, func(r check.Ruling) bool { return r.Verdict != verdict.Pass })
+	for _, r := range unconfirmed {
 		if a.waits.IsProven(waitOf(r)) {
 			return r.On(c.Fails(reasonOf(a.rec, a.model, a.waits.stallOf(waitOf(r)))))
 		}
 	}
-	if len(doubts) == 0 {
+	if len(unconfirmed) == 0 {
 		return c
 	}
 
-	first := doubts[0]
+	first := unconfirmed[0]
 	if first.Cause == UnprovenFlood {
 		a.flood = a.waits.floodOf(waitOf(first))
 		return first.On(c.Fails(a.waits.stallOf(waitOf(first)).Sentence))
@@ -136,7 +137,8 @@ func (a *availability) withDoubt(c check.Report) check.Report {
 	return first.On(c.Fails(waitOf(first).String()))
 }
 
-// provenStalls returns the times of the stalls that the history proves, and that fail, leave a doubt, or are only not promised.
+// provenStalls returns the times of the stalls that the history proves, including inconclusive ones, and those that are tolerated only
+// because the store doesn't guarantee availability.
 func (a *availability) provenStalls(tolerated []record.Excuse) (times []control.Interval) {
 	for _, r := range a.rulings {
 		if r.Verdict != verdict.Pass && a.waits.IsProven(waitOf(r)) {
@@ -164,8 +166,9 @@ func (a *availability) noTakeover(tolerated []record.Excuse) bool {
 	return a.unexplainedOutage(a.provenStalls(tolerated)) > a.rec.Bounds.Client
 }
 
-// unlessUnjudged keeps an outage from passing only because the lab does not know whether the store holds elections.
-func (a *availability) unlessUnjudged(c check.Report, tolerated []record.Excuse) check.Report {
+// unlessFailoverUnknown makes the check inconclusive if a long outage would pass only because the lab doesn't know whether the store
+// fails over.
+func (a *availability) unlessFailoverUnknown(c check.Report, tolerated []record.Excuse) check.Report {
 	owed := a.unexplainedOutage(nil)
 	if len(a.provenStalls(tolerated)) > 0 || owed <= a.rec.Bounds.Client {
 		return c

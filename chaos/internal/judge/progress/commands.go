@@ -36,7 +36,7 @@ func Commands(rec *record.Record, model *duty.Model) check.Report {
 		c := check.Passing(len(sent), humanize.Count(len(sent), "command"))
 		v, fails := check.FirstFailure(rulings)
 		if !fails {
-			return unlessSlowChange(rec, model, unlessIdle(rec, c))
+			return unlessSlowChange(rec, model, unlessIgnored(rec, c))
 		}
 
 		c = c.Fails(v.Quote)
@@ -76,7 +76,7 @@ func stoppedCommands(rec *record.Record, model *duty.Model) (violations []check.
 	return violations
 }
 
-// VainTries are the ends of a series of commands without success.
+// VainTries holds the first and the last attempt of a series of failed commands.
 type VainTries struct{ first, last operator.Command }
 
 // overdue returns the parts of a series that exceeded the bound without another fault, while the cluster served writes. Without writes,
@@ -90,8 +90,8 @@ func overdue(rec *record.Record, model *duty.Model, tries VainTries) []control.I
 	})
 }
 
-// unlessSlowChange keeps a change of the members from passing that took effect only after the bound. It is no FAIL, because a correct store
-// may wait so long for a new node.
+// unlessSlowChange makes the check inconclusive if a membership change took effect only after the time limit. It's not a FAIL, because a
+// correct store may wait that long for a new node.
 func unlessSlowChange(rec *record.Record, model *duty.Model, c check.Report) check.Report {
 	for _, tries := range delayedChanges(rec) {
 		overdue := overdue(rec, model, tries)
@@ -141,8 +141,8 @@ func MayBePreferred(rec *record.Record, tries VainTries) bool {
 	wasElectedAgain := first.Before != nil && last.Before != nil && last.Before.Term > first.Before.Term
 
 	own := sets.Filter(rec.Commands.Commands, func(c operator.Command) bool {
-		hasLed := cmp.Or(lastElected(rec, c.From), c.At) == c.At // a follower may pass the command on
-		return c.At == last.At && hasLed
+		wasLeader := cmp.Or(lastElected(rec, c.From), c.At) == c.At // a follower may pass the command on
+		return c.At == last.At && wasLeader
 	})
 	return wasElectedAgain || !operator.Record{Commands: own}.WorkedBefore(last)
 }
@@ -164,7 +164,8 @@ func answerOf(c operator.Command) string {
 // retryMax is the longest pause between two tries of one effort.
 const retryMax = 6 * time.Second
 
-// lastTries returns each unbroken series of routine commands in vain after which the command has never worked again, or an audit gave up.
+// lastTries returns each uninterrupted series of failed routine commands after which the command never worked again, or the audit gave
+// up.
 func lastTries(commands []operator.Command) (series [][]operator.Command) {
 	for _, c := range commands {
 		isSame := func(tries []operator.Command) bool {
@@ -196,11 +197,11 @@ func tookEffectLate(c, next operator.Command) bool {
 	return c.Name == operator.Snapshot && c.Outcome != linearizability.Failed && next.Before.Snapshot > c.Before.Snapshot
 }
 
-// idleMin is how often a command must lack its effect. A single transfer can lose its election.
-const idleMin = 2
+// ignoredMin is how often a command must have had no effect to count as ignored. A single transfer can lose its election.
+const ignoredMin = 2
 
-// unlessIdle keeps a command from passing that the store acknowledges, and mostly does not execute.
-func unlessIdle(rec *record.Record, report check.Report) check.Report {
+// unlessIgnored makes the check inconclusive if the store acknowledges a command, but usually doesn't execute it.
+func unlessIgnored(rec *record.Record, report check.Report) check.Report {
 	for _, name := range []harness.Task{harness.TransferTask, operator.Snapshot} {
 		acknowledged := 0
 		idle := 0
@@ -218,7 +219,7 @@ func unlessIdle(rec *record.Record, report check.Report) check.Report {
 		if name == operator.Snapshot {
 			reason = ignoredSnapshots(rec)
 		}
-		if idle >= idleMin && 2*idle > acknowledged {
+		if idle >= ignoredMin && 2*idle > acknowledged {
 			reason = fmt.Sprintf("the %s command had no effect in %d of %d acknowledged attempts", name, idle, acknowledged)
 		}
 		if reason != "" {
@@ -246,7 +247,7 @@ func ignoredSnapshots(rec *record.Record) string {
 	for _, node := range rec.Nodes {
 		tries := sets.Filter(rec.Commands.Commands, func(c operator.Command) bool { return c.Name == operator.Snapshot && c.At == node && c.Routine })
 		isExplained := func(c operator.Command) bool { return c.Effect != operator.None }
-		if len(tries) >= idleMin && !slices.ContainsFunc(tries[len(tries)-idleMin:], isExplained) {
+		if len(tries) >= ignoredMin && !slices.ContainsFunc(tries[len(tries)-ignoredMin:], isExplained) {
 			return node + " acknowledged the snapshot command, but no longer took snapshots"
 		}
 	}

@@ -67,7 +67,7 @@ func (ws *Waits) suspectedElection(w Wait) time.Duration {
 // so only a declaration can tell a slow store from a stall.
 func slowFailover(rec *record.Record, c *check.Report) string {
 	usual := record.Bounds{}.Or(0, harness.Pace{}).Leader
-	if !hasMeasuredBound(rec) || rec.Election <= usual {
+	if !hasMeasuredLimit(rec) || rec.Election <= usual {
 		return ""
 	}
 
@@ -75,15 +75,15 @@ func slowFailover(rec *record.Record, c *check.Report) string {
 	return c.Ask(rec, declare.Missing{Why: why, Field: "election", Value: rec.Election.Round(time.Second).String()})
 }
 
-// hasMeasuredBound reports whether Bounds.Leader follows the first failover, because the user has declared neither.
-func hasMeasuredBound(rec *record.Record) bool {
+// hasMeasuredLimit reports whether Bounds.Leader follows the first failover, because the user has declared neither.
+func hasMeasuredLimit(rec *record.Record) bool {
 	return !rec.HasFailover && rec.Bounds.Leader == record.Bounds{}.Or(0, harness.Pace{Election: rec.Election}).Leader
 }
 
-// raisedBound warns if the store has raised its own bound with an election that the default still allows.
-func raisedBound(rec *record.Record) string {
+// raisedLimit warns if the store has raised its own bound with an election that the default still allows.
+func raisedLimit(rec *record.Record) string {
 	usual := record.Bounds{}.Or(0, harness.Pace{}).Leader
-	if !hasMeasuredBound(rec) || rec.Bounds.Leader < usual+time.Second || rec.Election > usual {
+	if !hasMeasuredLimit(rec) || rec.Bounds.Leader < usual+time.Second || rec.Election > usual {
 		return ""
 	}
 	return fmt.Sprintf("an election took %v, so the limit without a leader is %v instead of %v; set --leader-within or --election to pin it",

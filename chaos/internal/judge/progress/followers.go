@@ -36,7 +36,8 @@ func followerWaits(rec *record.Record, model *duty.Model) (waits []Wait) {
 	return waits
 }
 
-// lags asks after each sample what its node owes, and keeps the last state of each wait.
+// lags replays the status samples in order, and returns the periods in which a connected member was behind its leader, or returned no
+// status.
 func lags(rec *record.Record, model *duty.Model) (lags []pending.Wait) {
 	var samples []monitoring.Sample
 	for _, node := range slices.Sorted(maps.Keys(rec.Samples)) {

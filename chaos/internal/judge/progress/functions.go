@@ -20,8 +20,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// This file finds a function that has worked, and then dies at one node or at all. The rule of progress misses it, because it accepts any
-// read and write at any node.
+// This file finds a type of operation that worked at first, and then keeps failing at one node or at all. The rule of progress misses
+// this, because any read and write at any node satisfies it.
 
 // Functions returns a failed check for each such function.
 func (ws *Waits) Functions() (reports []check.Report) {
@@ -44,12 +44,12 @@ func (ws *Waits) Functions() (reports []check.Report) {
 	}
 
 	for _, calm := range calmTimes {
-		for _, tries := range triesInVain(ws.rec, ws.model, calm, atAnyNode) {
+		for _, tries := range failureStreaks(ws.rec, ws.model, calm, atAnyNode) {
 			if isDeadEverywhere(ws.rec, ws.model, tries, calmTimes) {
 				report(tries, "at all nodes", ws.rec.Bounds.Client)
 			}
 		}
-		for _, tries := range triesInVain(ws.rec, ws.model, calm, atItsNode) {
+		for _, tries := range failureStreaks(ws.rec, ws.model, calm, atItsNode) {
 			if ws.isDeadAtNode(tries, calmTimes) {
 				report(tries, "at "+tries[0].Node, ws.rec.NodeBound())
 			}
@@ -87,12 +87,12 @@ func (ws *Waits) isDeadAtNode(tries duty.Load, calmTimes []control.Interval) boo
 	return hasLasted && isBeyondChance(ws.model, tries, calmTimes) && standOut(ws.rec, ws.model, tries, succeeded)
 }
 
-// chanceMax is how likely a row of failures may be for a function that works.
+// chanceMax is the probability below which a streak of failures is no longer put down to chance.
 const chanceMax = 1e-6
 
-// isBeyondChance reports whether a function had worked before some tries, and too seldom failed to explain them. A transaction may be
-// aborted often, and a follower may refuse each write, so only the nodes that had served it tell how often it fails. Their failures
-// since their last success tell nothing, because the function may have died before an earlier fault.
+// isBeyondChance reports whether a streak of failures is too long for the operation's earlier failure rate. Transactions may abort often,
+// and followers may refuse every write, so the rate is measured only at nodes that had served the operation. Failures after the last
+// success at the failing nodes are left out, because the operation may already have been broken.
 func isBeyondChance(model *duty.Model, tries duty.Load, calmTimes []control.Interval) bool {
 	first := tries[0]
 	earlier := model.Load.Only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && op.Call < first.Call })

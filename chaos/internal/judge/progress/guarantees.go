@@ -27,8 +27,8 @@ import (
 
 // Guarantees fails if a node has not kept them. It is absent unless the store has some, and its clients waited as long as they assume.
 func Guarantees(rec *record.Record, model *duty.Model) check.Report {
-	isHasty := cmp.Or(rec.OperationTimeout, record.OperationMax) < record.OperationMax
-	if rec.Guarantees == nil || isHasty {
+	hasShortTimeout := cmp.Or(rec.OperationTimeout, record.OperationMax) < record.OperationMax
+	if rec.Guarantees == nil || hasShortTimeout {
 		return check.Absent
 	}
 

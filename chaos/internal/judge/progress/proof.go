@@ -18,12 +18,13 @@ import (
 
 // This file decides whether a wait is too long, whether the history proves it, and which kind of stall it is.
 
-// IsOverdue reports whether a wait has used up its bound, in time or in messages.
+// IsOverdue reports whether a wait exceeded its limit, in time or in messages.
 func (ws *Waits) IsOverdue(w Wait) bool {
 	return !w.isFinal && (w.Lasted() > w.Bound || ws.floodOf(w) != nil)
 }
 
-// floodOf returns nil unless a wait has used up its bound in messages. A single client or a command may wait while the cluster works hard.
+// floodOf returns the busiest link of a wait that exceeded its limit in messages, or nil. Waits of a single client or command have no
+// such limit, because the cluster may be busy with other work.
 func (ws *Waits) floodOf(w Wait) *liveness.Flood {
 	if w.Lack == liveness.UnservedClient || w.Lack == liveness.RefusedCommand {
 		return nil

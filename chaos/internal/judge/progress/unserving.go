@@ -19,13 +19,13 @@ import (
 	"raftlab/linearizability"
 )
 
-// This file finds rows of failures of one function at one node, and decides whether they stand out from that node's past and its peers.
+// This file finds streaks of failures of one type of operation at one node, and compares them with that node's past and with its peers.
 
 // unservingNode warns of the first function that has stopped working at one node, in a time without a fault, also inside of a chain.
 // Beyond the bound, the check of that function fails it.
 func unservingNode(rec *record.Record, model *duty.Model) []string {
 	for _, calm := range model.Owed(duty.SingleNodes) {
-		for _, tries := range triesInVain(rec, model, calm, atItsNode) {
+		for _, tries := range failureStreaks(rec, model, calm, atItsNode) {
 			text := cmp.Or(hangingAtOneNode(rec, model, tries), failingAtOneNode(rec, model, tries))
 			if text != "" {
 				return []string{text}
@@ -42,21 +42,21 @@ func unforwardedWrite(rec *record.Record, model *duty.Model) string {
 		isAtFollower := func(op *operation) bool {
 			return roleDuring(rec, op.Node, control.Interval{From: op.Call, To: duty.EndOf(op)}) == "follower"
 		}
-		return lonelyFailure(rec, model, "followers serve", isAtFollower, 0.5)
+		return singleFailingWrite(rec, model, "followers serve", isAtFollower, 0.5)
 	}
 
 	for _, node := range rec.Nodes {
 		// A node that was the leader for a part of the run serves any write in that part.
-		if text := lonelyFailure(rec, model, node+" serves", func(op *operation) bool { return op.Node == node }, 0.9); text != "" {
+		if text := singleFailingWrite(rec, model, node+" serves", func(op *operation) bool { return op.Node == node }, 0.9); text != "" {
 			return text
 		}
 	}
 	return ""
 }
 
-// lonelyFailure returns a text if one kind of write works elsewhere, but always fails among the selected operations. More than a share of
+// singleFailingWrite returns a text if one kind of write works elsewhere, but always fails among the selected operations. More than a share of
 // another kind must succeed there, and too often for chance to explain the failures.
-func lonelyFailure(rec *record.Record, model *duty.Model, whoServes string, isSelected func(*operation) bool, share float64) string {
+func singleFailingWrite(rec *record.Record, model *duty.Model, whoServes string, isSelected func(*operation) bool, share float64) string {
 	tries := map[linearizability.Kind]duty.Load{}
 	successes := map[linearizability.Kind]int{}
 	for _, op := range model.Load.Only(changesData) {
@@ -80,9 +80,9 @@ func lonelyFailure(rec *record.Record, model *duty.Model, whoServes string, isSe
 		}
 		worked := func(op *operation) bool { return op.Kind == function && op.Outcome == linearizability.OK }
 
-		isLonely := successes[function] == 0 && slices.ContainsFunc(functions, standsOut) && slices.ContainsFunc(model.Load, worked)
+		failsAlone := successes[function] == 0 && slices.ContainsFunc(functions, standsOut) && slices.ContainsFunc(model.Load, worked)
 		isDeclared := 2*len(failed.Only(func(op *operation) bool { return isLeftToLeader(rec, op) })) > len(failed)
-		if isLonely && !isDeclared {
+		if failsAlone && !isDeclared {
 			return fmt.Sprintf("%s other writes, but failed all %s; most frequent error: %s; if only the leader serves %s, "+
 				"have the client report the error read-only, or with http, list the reply under not-executed",
 				whoServes, describeTries(failed), usualError(failed), function)
@@ -106,8 +106,9 @@ func atItsNode(op *operation) string { return op.Node }
 
 func atAnyNode(*operation) string { return "" }
 
-// triesInVain returns the rows of failures of one function at one place, which lasted beyond the bound or until the end of a time.
-func triesInVain(rec *record.Record, model *duty.Model, calm control.Interval, placeOf func(*operation) string) (rows []duty.Load) {
+// failureStreaks returns the streaks of consecutive failures within a fault-free interval, by type of operation and by placeOf. It keeps
+// those that exceeded the clients' time limit, or lasted until the end of the interval.
+func failureStreaks(rec *record.Record, model *duty.Model, calm control.Interval, placeOf func(*operation) string) (rows []duty.Load) {
 	if calm.To < calm.From+liveness.AbnormalFor {
 		return nil
 	}
@@ -167,7 +168,7 @@ func describeTries(tries duty.Load) string {
 	return fmt.Sprintf("%d %s calls over %v", len(tries), tries[0].Kind, humanize.Duration(tries.End()-tries[0].Call))
 }
 
-// standOut reports whether the tries of one function at one node are many, although the function was normal there before.
+// standOut reports whether a streak of failures at one node is abnormal: it's long, and the same type of operation worked there before.
 //
 // In many stores only the leader serves. So some node must have served in the present role of this one, or two peers must serve now. They
 // must do so in both halves of the time, because otherwise the two may be one leader and its successor.

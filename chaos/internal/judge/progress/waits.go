@@ -11,6 +11,9 @@
 // The rule accepts any read and write at any node, so further checks follow each function (functions.go), each command (commands.go),
 // the end of the run (recovery.go), and the stricter guarantees of raftd (guarantees.go). What Raft does not forbid is a warning.
 //
+// A function is a type of client operation, such as cas, and a command is an administrative request, such as transfer. A bound is a time
+// limit. A lag is a wait for a single follower, and a flood is a wait that exceeded its limit in messages rather than in time.
+//
 // Package liveness has the terms, and explains the rule in full.
 package progress
 
@@ -36,7 +39,7 @@ import (
 
 type operation = linearizability.Operation
 
-// Waits has the times in which one run did not do what the rule of progress demands. It does not change after WaitsOf.
+// Waits holds every period of a run in which the cluster made no progress. It's immutable after WaitsOf.
 type Waits struct {
 	rec     *record.Record
 	model   *duty.Model
@@ -60,7 +63,8 @@ func WaitsOf(rec *record.Record, model *duty.Model) *Waits {
 	return ws
 }
 
-// Wait is a time in which the cluster did not do something that the rule of progress demands.
+// Wait is a period in which the cluster lacked something that the rule of progress requires, such as a leader or a successful write. It
+// only becomes a stall if it exceeds its time limit, and nothing explains it.
 type Wait struct {
 	control.Interval
 	Lack  liveness.Symptom
@@ -125,8 +129,8 @@ func (w Wait) String() string {
 	return text
 }
 
-// leaderWaits returns the times without a leader in which some function did not succeed. The nodes alone do not decide, because the leader
-// may be a node that the lab does not know.
+// leaderWaits returns the periods without a leader in which some type of operation didn't succeed. The statuses alone aren't enough,
+// because the leader may be a node that the lab doesn't know.
 func leaderWaits(rec *record.Record, model *duty.Model, untried []control.Interval) (waits []Wait) {
 	if !rec.KnowsLeader() {
 		return nil
@@ -174,7 +178,7 @@ func serviceWaits(rec *record.Record, model *duty.Model, lack liveness.Symptom, 
 func clientWaits(rec *record.Record, model *duty.Model) (waits []Wait) {
 	for _, client := range rec.TryAll {
 		own := model.Load.Only(func(op *operation) bool { return op.Client == client && !duty.Listened(*op) })
-		idle := restsOf(rec, own)
+		idle := idleTimesOf(rec, own)
 
 		var starts []control.Interval
 		for _, op := range own {
@@ -248,9 +252,9 @@ func idleIn(rec *record.Record, l duty.Load) []control.Interval {
 	return idle(l, max(rec.Interval, rec.OperationTimeout, record.OperationMax))
 }
 
-// restsOf returns the idle times of one client. If the rate does not let it try each node within the bound, then the lab has used up that
-// bound. So only a part of each pause counts, which leaves the client two tries at each node.
-func restsOf(rec *record.Record, own duty.Load) []control.Interval {
+// idleTimesOf returns the times in which one client was idle. If the rate is too low for it to try every node within the time limit, the
+// lab is to blame for the wait. Most of each pause then counts as idle, so that the client gets two attempts at each node.
+func idleTimesOf(rec *record.Record, own duty.Load) []control.Interval {
 	nodes := time.Duration(len(rec.Nodes))
 	if nodes*rec.Interval > rec.Bounds.Client {
 		return idle(own, rec.Bounds.Client/(2*nodes))

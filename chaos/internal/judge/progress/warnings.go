@@ -24,7 +24,7 @@ import (
 
 // warnings returns all of them. An empty text is no warning.
 func warnings(rec *record.Record, model *duty.Model) (all []check.Warning) {
-	texts := []string{raisedBound(rec), slowStatus(rec), electionStorm(rec, model), slowWrites(rec, model)}
+	texts := []string{raisedLimit(rec), slowStatus(rec), electionStorm(rec, model), slowWrites(rec, model)}
 	for _, text := range slices.Concat(texts, warningsOfMembers(rec), failingCommands(model), abnormalities(rec, model), leaks(rec)) {
 		all = append(all, check.Warning{Text: text})
 	}
@@ -79,12 +79,12 @@ func slowStatus(rec *record.Record) string {
 	return ""
 }
 
-// stormSightings is how many new terms the monitor must see in a storm, for which it needs about a second.
-const stormSightings = 15
+// stormTermsMin is how many new terms the monitor must see in a storm, for which it needs about a second.
+const stormTermsMin = 15
 
 // electionStorm warns of terms that follow each other without an election timeout, even if a leader comes within the bound.
 func electionStorm(rec *record.Record, model *duty.Model) string {
-	for seen := range slices.Chunk(rec.Observed.Terms, stormSightings) {
+	for seen := range slices.Chunk(rec.Observed.Terms, stormTermsMin) {
 		var jump uint64 // a node that returns brings many terms at once
 		for i := 1; i < len(seen); i++ {
 			jump = max(jump, seen[i].Term-seen[i-1].Term)
@@ -93,7 +93,7 @@ func electionStorm(rec *record.Record, model *duty.Model) string {
 		last := seen[len(seen)-1]
 		terms := last.Term - seen[0].Term
 		lasted := last.At - seen[0].At
-		isStorm := len(seen) == stormSightings && liveness.IsStorm(terms-jump, lasted)
+		isStorm := len(seen) == stormTermsMin && liveness.IsStorm(terms-jump, lasted)
 		if isStorm && !hadFastClock(rec, model, last.At) {
 			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before retrying",
 				humanize.Thousands(terms), humanize.Duration(lasted))

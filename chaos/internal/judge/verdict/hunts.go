@@ -9,7 +9,8 @@ import (
 
 // This file has the views of a result that a hunt needs, because it can repeat a run or ask the user later.
 
-// DespiteOverload returns the result in which the long waits fail that only an overload has excused. A hunt repeats such a run alone.
+// DespiteOverload returns the result as if the machine had not been overloaded, so that missed time limits fail again. A hunt repeats
+// such a run on its own.
 func (r Result) DespiteOverload() Result {
 	r.Checks = slices.Clone(r.Checks)
 	for i, c := range r.Checks {

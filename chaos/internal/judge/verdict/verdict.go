@@ -9,6 +9,9 @@
 // It only orders and words what the checks have found, in the same way for a live run and a stored one. The reason of the verdict, the
 // sequence of events and the identity of a finding all follow the order of [Result.Violations].
 //
+// A caveat is something that a verdict doesn't cover. An excuse (record.Excuse) is a failure that was tolerated or made inconclusive,
+// with its cause. A question is a check that stays UNKNOWN until the user declares whether some behavior is intended.
+//
 // Start with result.go. text.go has the lines for a terminal.
 package verdict
 
@@ -42,9 +45,9 @@ type Check struct {
 	ByPorcupine int `json:"by_porcupine,omitempty"`
 	// ByOwnSearch is the number of keys that only raftlab's search could decide. Porcupine has at most confirmed its order.
 	ByOwnSearch int `json:"by_own_search,omitempty"`
-	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.
+	// Excused is true if the check found a violation, but its verdict isn't FAIL, because the system may not be at fault.
 	Excused bool `json:"excused,omitempty"`
-	// Late says what has taken too long, if an overload of the machine is the excuse.
+	// Late is the original reason of a missed time limit, if the check is inconclusive because the machine was overloaded.
 	Late string `json:"late,omitempty"`
 }
 

@@ -27,12 +27,13 @@ type Violation struct {
 	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
 	Exit  *logs.Exit      // nil unless a node has ended by itself with this kind, or without a reason
 
-	// Uncounted is how long no write had succeeded under a fault that directs the messages, when the Stall began to count.
+	// Uncounted is how long writes had already been failing when the Stall began. That time doesn't count, because a plan controlled the
+	// messages.
 	Uncounted time.Duration
 }
 
-// Moment says from when on the record of a run proves a violation. A check has one for each kind of violation that it tells apart. A long
-// wait has none.
+// Moment is a violation with the time from which the record proves it. A check has one for each kind of violation that it distinguishes.
+// Stalls have none.
 type Moment struct {
 	Check string        `json:"check"`
 	Kind  string        `json:"kind,omitempty"` // a pattern such as missed-event; empty for the check as a whole
@@ -200,8 +201,8 @@ func (r Result) failsByExit() bool {
 	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, logs.Exit.IsSymptom)
 }
 
-// kindsOfExits returns a kind for each reason of dead nodes, and then the whole check, which stands for the first exit without a word. A
-// panic of Go has a check of its own.
+// kindsOfExits returns a violation for each distinct reason with which nodes exited. The check as a whole comes last, and represents the
+// first exit without a reason. Go panics are left to the check of the logs.
 func kindsOfExits(whole Violation, exits []logs.Exit) (kinds []Violation) {
 	for _, exit := range exits {
 		v := Violation{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
@@ -247,7 +248,7 @@ func kindsOfBugs(c Check, bugs []Bug) (kinds []Violation) {
 	return kinds
 }
 
-// kindsOfStalls returns the whole check if it has no stall.
+// kindsOfStalls returns a violation for each stall of a check, or the check as a whole if it has none.
 func kindsOfStalls(whole Violation, stalls []liveness.Stall) (kinds []Violation) {
 	for _, s := range stalls {
 		if s.Check == whole.Check.Name {

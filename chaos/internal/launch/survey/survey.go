@@ -1,5 +1,11 @@
 // Package survey checks what `raftlab init` has guessed from a compose file against the running project: on which ports each container
 // listens, which containers answer the client program, and which of them take writes.
+//
+// A [Survey] polls the containers until every node listens on its port and one accepts a write, or its Patience runs out. The origin is
+// the first node that accepts writes, and the other containers' data is compared with it. A copy is a private instance of the project
+// that the lab started.
+//
+// Start with [Survey.Ask].
 package survey
 
 import (
@@ -207,7 +213,8 @@ func (c *container) starts() bool {
 	return c.starting != "" || lacksPort
 }
 
-// open reports whether more time can show more. A container that the client does not ask may be a Sentinel that has not connected yet.
+// open reports whether waiting longer could reveal more about the container's role. One that the client doesn't query may be a Redis
+// Sentinel that hasn't connected yet.
 func (c *container) open() bool { return !c.ended && c.role != replica && !c.shares }
 
 // missing names what the nodes lack for a run. It is empty if each has a port, and a container takes writes.

@@ -1,5 +1,10 @@
-// Package calls counts how often each function of the clients and each command of an administrator has succeeded. One run may miss a
-// success by chance, so a hunt adds up its runs, and does not pass if the store has never executed one of them.
+// Package calls counts the successes and failures of each type of client operation (a function) and of each administrative command.
+//
+//	total = total.Plus(calls.Of(functions, history, commands))
+//	total.DeadFunctions() // ["the function cas"]
+//
+// A single run may lack a success by chance. So a hunt adds up the counts of its runs, and doesn't pass if the store never executed one
+// of them. A failure is owed if no fault explains it, so that the call should have succeeded. Start with [Of].
 package calls
 
 import (
@@ -20,11 +25,11 @@ func Function[Name ~string](name Name) string { return "the function " + string(
 // Command returns the name under which a command is counted.
 func Command[Name ~string](name Name) string { return "the command " + string(name) }
 
-// Count is about one function or command.
+// Count has the outcomes of one type of operation, or of one command.
 type Count struct {
 	OK     int `json:"ok"`
 	Failed int `json:"failed,omitempty"` // with those that had no answer or no effect
-	// Owed counts those of Failed for which no fault gave the store a lasting reason.
+	// Owed is the number of failed calls that no fault explains.
 	Owed  int    `json:"owed,omitempty"`
 	Error string `json:"error,omitempty"` // the latest one, unless there is a success
 }
@@ -32,7 +37,8 @@ type Count struct {
 // Counts has a Count for each name from Function and Command.
 type Counts map[string]Count
 
-// Of counts the calls of a run. Each function is owed, because a run waits for its success before the first fault.
+// Of counts the calls of a run. Every failed operation counts as owed, because a run waits for each type to succeed before the first
+// fault.
 func Of(functions []linearizability.Kind, history []linearizability.Operation, commands []operator.Command) Counts {
 	byKind := map[linearizability.Kind]Count{}
 	for i := range history {
@@ -92,7 +98,7 @@ func (c Counts) DeadFunctions() []string {
 	return sets.Filter(slices.Sorted(maps.Keys(c)), func(name string) bool { return strings.HasPrefix(name, Function("")) && c[name].OK == 0 })
 }
 
-// Successes leaves out the failures. It is for a run whose calls the lab has cut short.
+// Successes returns the counts without their failures, for a run whose calls the lab cut short.
 func (c Counts) Successes() Counts {
 	rest := Counts{}
 	for name, count := range c {
@@ -103,7 +109,7 @@ func (c Counts) Successes() Counts {
 	return rest
 }
 
-// AllOwed is for a run without other faults.
+// AllOwed returns the counts with every failure marked as owed, for a run in which no other fault can explain one.
 func (c Counts) AllOwed() Counts {
 	all := Counts{}
 	for name, count := range c {

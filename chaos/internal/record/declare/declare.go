@@ -1,5 +1,9 @@
-// Package declare has what a project must write into x-raftlab before a run can pass. A hunt joins what all its runs lack, because a
-// project has each field only once.
+// Package declare describes the fields that a user must add to the x-raftlab section before a run can pass. When the lab sees behavior
+// that may be intended, such as a slow election, it doesn't guess: the check reports a [Missing] field.
+//
+//	declare.Missing{Field: "election", Value: "20s"}.Line() // "election: 20s"
+//
+// A section can have each field only once, so a hunt merges the fields of all its runs with [Join].
 package declare
 
 import (

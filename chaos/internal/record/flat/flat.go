@@ -1,4 +1,10 @@
-// Package flat gives the faults in the flat lists of a record.Timeline the names and the times that a user sees.
+// Package flat names faults for display, so that the console, the report and the checks all describe a fault in the same words.
+//
+//	for _, f := range timeline.Listed {
+//		fmt.Println(flat.Name(f), flat.Targets(f), flat.End(f))
+//	}
+//
+// It works on the flat lists of a record.Timeline, in which each fault of a plan has its own entry. Start with [Name].
 package flat
 
 import (
@@ -76,7 +82,8 @@ func PlannedKinds(f fault.Fault) (kinds []string) {
 	return kinds
 }
 
-// After begins the sentence about a trouble. Of many faults it gives only the numbers, so that a short line keeps the trouble.
+// After returns a prefix such as "after fault #2 (partition leader), " for the reason of a failure. With more than four faults it gives
+// only their numbers, so that the failure itself still fits on the line.
 func After(faults []fault.Record) string {
 	const namedMax = 4
 	var names []string

@@ -1,10 +1,20 @@
-// Package inferred gives a status to a store that has no call for it. It takes role and term from the logs of the nodes, which yield to
-// acknowledged writes. If the logs show no leader, it looks at which node takes writes, and counts the changes as terms.
+// Package inferred works out the role and term of each node for a store that has no status request. It reads them from the nodes' logs,
+// and corrects them when an acknowledged write contradicts the logs. If the logs show no leader, it probes which node accepts writes, and
+// counts each change as a new term.
 //
-// Such a status can be wrong, so it only steers the faults. It is marked with harness.Status.Inferred, and no check reads it.
+//	system, err := inferred.NewFinder(client).FindLeader(ctx, cluster)
+//
+// An inferred status can be wrong, so its purpose is to aim faults. It is marked with harness.Status.Inferred, and Raft's safety
+// properties aren't checked against it.
 //
 // With such a status, the scenarios about votes need candidates that log their elections. Those about Figure 8 need a leader that logs its
 // victory at once, and not later from a timer. If the pattern in leader-log matches no line of the logs, the run ends with an error.
+//
+// A victory is a log line in which a node announces that it won an election, and a campaign is one in which it starts an election. A
+// reign is a leader with its term.
+//
+// Start with [Finder.FindLeader]. logs.go and writes.go are the two sources of a status, and roles.go has the state that log lines
+// update.
 package inferred
 
 import (

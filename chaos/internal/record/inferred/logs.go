@@ -70,7 +70,8 @@ func findInLogs(ctx context.Context, c harness.Cluster, answered *answers, patte
 	return nil, err
 }
 
-// read leaves out the lines of this very moment. In virtual time, more of them may follow, and a seed would not repeat the run.
+// read returns a node's log lines after a time. It omits those of the current instant: in virtual time, more of them may follow, and the
+// run would no longer be deterministic.
 func read(ctx context.Context, from containers.Containers, node string, after time.Time) (lines []line, err error) {
 	now := time.Now()
 	err = from.Lines(ctx, node, after, func(l containers.Line) {
@@ -94,7 +95,7 @@ func (l *logs) begin(lines []line) error {
 		}
 	}
 
-	l.learnRoutine(lines, len(l.cluster.Nodes()))
+	l.learnStartupLines(lines, len(l.cluster.Nodes()))
 	for _, one := range lines {
 		l.take(one)
 		l.read[one.node] = one.At
@@ -122,7 +123,7 @@ func (l *logs) begin(lines []line) error {
 
 	winner := l.latest.node
 	written := l.answers.lastWrite(winner)
-	if l.isSurprise(winner, written) && l.isLatestWinner(winner) {
+	if l.contradictsLogs(winner, written) && l.isLatestWinner(winner) {
 		l.yield(winner, written)
 	}
 	if len(claims) == 0 && l.status(winner).Role != leader {
@@ -154,7 +155,7 @@ func (l *logs) look(ctx context.Context, node string, process harness.Probe) (ha
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isCertain := leads && (l.writes != nil || l.isLatestWinner(node))
-	if isCertain && l.isSurprise(node, written) { // further lines may have explained the write by now
+	if isCertain && l.contradictsLogs(node, written) { // further lines may have explained the write by now
 		l.yield(node, written)
 		if l.winsSilently {
 			l.writes.resume(l.latest.reign)
@@ -171,17 +172,17 @@ func (l *logs) look(ctx context.Context, node string, process harness.Probe) (ha
 // client may have forwarded it.
 func (l *logs) isRefuted(ctx context.Context, node string, written time.Time) (bool, error) {
 	l.mu.Lock()
-	isSurprise := l.isSurprise(node, written)
+	contradictsLogs := l.contradictsLogs(node, written)
 	isLatestWinner := l.isLatestWinner(node)
 	l.mu.Unlock()
 
 	switch {
-	case isSurprise && l.writes != nil:
+	case contradictsLogs && l.writes != nil:
 		result, _ := l.writes.write(ctx, node, refusalMax)
 		if result.Outcome == linearizability.OK {
 			return true, l.followAll(ctx)
 		}
-	case isSurprise && isLatestWinner: // no other node can have led, unless its line is still unread
+	case contradictsLogs && isLatestWinner: // no other node can have led, unless its line is still unread
 		return true, l.followAll(ctx)
 	}
 	return false, nil

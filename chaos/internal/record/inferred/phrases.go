@@ -45,7 +45,7 @@ const (
 	preVoteWon    = "pre-vote successful, starting election"
 )
 
-// entering also fits "Node is now a candidate" of RedisRaft.
+// entering returns a pattern for a line in which a node takes on a role, such as RedisRaft's "Node is now a candidate".
 func entering(role string) string {
 	return `(bec(ame|om\w+).?(a )?|entering |now (a )?|(role|state)\W+|(->|→) ?|(transition|convert|revert|switch|chang).*\bto\W+)` + role +
 		`\b|\b` + role + ` (in|for|at) term`
@@ -61,7 +61,7 @@ const (
 	voted
 )
 
-// changeIn takes a line in lower case.
+// changeIn returns the change of role or vote that a line announces. The line must be in lower case.
 func changeIn(text string) change {
 	switch {
 	case !hasAny(text, candidate, follower, "election", "down", "resign", "vot", "start"):
@@ -92,7 +92,7 @@ func ShowsElections(log string) bool {
 	return false
 }
 
-// hasAny spares most lines of a verbose store the regular expressions.
+// hasAny reports whether the text contains one of the words. It's a cheap filter that runs before the regular expressions.
 func hasAny(text string, words ...string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
 }
@@ -117,7 +117,7 @@ func Compile(pattern string) (*regexp.Regexp, error) {
 	return compiled, nil
 }
 
-// highestTerm returns zero if a line in lower case names no term. Lower terms are those of the past, or of entries.
+// highestTerm returns the highest term in a lower-case line, or zero. Lower terms in the line refer to the past, or to log entries.
 func highestTerm(line string) (highest uint64) {
 	for _, match := range termNumber.FindAllStringSubmatch(line, -1) {
 		highest = max(highest, number(match[1]))

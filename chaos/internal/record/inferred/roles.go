@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// reignMin is less than any leader needs to miss its quorum. Until then, only a later term can depose it.
-	reignMin = 50 * time.Millisecond
+	// leadershipMin is shorter than any leader takes to notice a lost quorum. Within that time, only a line with a higher term deposes it.
+	leadershipMin = 50 * time.Millisecond
 	// campaignMax is the time after which a candidate has logged its next campaign, if it still is one.
 	campaignMax = 5 * time.Second
 )
@@ -47,7 +47,8 @@ type victory struct {
 	counted bool // no line has named the term
 }
 
-// status lets a node that has said nothing since the latest election follow its winner, because few stores log each term of a follower.
+// status returns the role and term of a node. A node that has logged nothing since the latest election counts as a follower in that term,
+// because few stores log every term change on followers.
 func (r *roles) status(node string) harness.Status {
 	n := r.nodes[node]
 	isDeposed := n.role == leader && node != r.latest.node
@@ -71,7 +72,7 @@ func (r *roles) take(one line) {
 
 	n := r.nodes[one.node]
 	term := highestTerm(text)
-	mayConcernPeer := r.logsPeers || one.At.Sub(n.since) < reignMin
+	mayConcernPeer := r.logsPeers || one.At.Sub(n.since) < leadershipMin
 	if r.status(one.node).Role == leader && term <= n.term && mayConcernPeer {
 		return
 	}
@@ -109,7 +110,8 @@ func (r *roles) takeVictory(one line) {
 	r.nodes[one.node] = logged{role: leader, since: won.at, term: won.term, hasWon: true}
 }
 
-// victoryOf counts the elections only if neither the line of the leader nor that of its campaign has named a term.
+// victoryOf returns the victory of a node, with the term from its log line or from its campaign. If neither names one, it counts
+// elections instead.
 func (r *roles) victoryOf(node string, named uint64, at time.Time) victory {
 	n := r.nodes[node]
 	won := victory{reign: reign{node: node}, at: at}
@@ -127,7 +129,8 @@ func (r *roles) victoryOf(node string, named uint64, at time.Time) victory {
 	return won
 }
 
-// knowsLaterTerm tells a leader that late votes have elected from one whose cluster has forgotten its terms in a restart.
+// knowsLaterTerm reports whether another node is already in a later term than the victory. This distinguishes a stale leader, elected by
+// delayed votes, from a cluster whose terms were reset by a restart.
 func (r *roles) knowsLaterTerm(won victory) bool {
 	for node, n := range r.nodes {
 		if node != won.node && won.term < r.latest.term && n.term >= r.latest.term {
@@ -137,8 +140,8 @@ func (r *roles) knowsLaterTerm(won victory) bool {
 	return false
 }
 
-// isSurprise reports whether a node has acknowledged a write that began when the logs no longer showed it as the leader.
-func (r *roles) isSurprise(node string, written time.Time) bool {
+// contradictsLogs reports whether a node has acknowledged a write that began when the logs no longer showed it as the leader.
+func (r *roles) contradictsLogs(node string, written time.Time) bool {
 	n := r.nodes[node]
 	isNews := written.After(n.since) && written.After(r.latest.at)
 
@@ -151,7 +154,8 @@ func (r *roles) isLatestWinner(node string) bool {
 	return node == r.latest.node && r.nodes[node].hasWon
 }
 
-// endCampaigns follows a write that the leader has acknowledged. A node that has long been silent has returned to it without a word.
+// endCampaigns turns long-silent nodes into followers after the leader has acknowledged a write. They have rejoined it without logging
+// that.
 func (r *roles) endCampaigns(written time.Time) {
 	for other, n := range r.nodes {
 		if other != r.latest.node && written.Sub(n.since) > campaignMax {
@@ -160,7 +164,7 @@ func (r *roles) endCampaigns(written time.Time) {
 	}
 }
 
-// yield makes a node the leader against the word of the logs.
+// yield makes a node the leader because it acknowledged a write, overriding the logs.
 func (r *roles) yield(node string, written time.Time) {
 	switch n := r.nodes[node]; {
 	case r.isLatestWinner(node):

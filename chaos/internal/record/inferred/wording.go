@@ -8,14 +8,15 @@ import (
 	"raftlab/internal/sets"
 )
 
-// A line can have the words of a victory without being one, as in "catch up on becoming leader: no". This file tells them apart.
+// A log line can match a leader phrase without announcing a victory, as in "catch up on becoming leader: no". This file filters out such
+// lines. It changes only roles.routine.
 
-// namesMax is the number of words in which two lines of one log statement may differ.
+// namesMax is the number of words, such as peer names, in which two lines can differ and still come from the same log statement.
 const namesMax = 2
 
 var word = regexp.MustCompile(`[\pL\d]+`)
 
-// wording is what the lines of one log statement share: their words without digits, and without the name of their node.
+// wording identifies the log statement behind a line. It has the line's words, except for the node's own name and words with digits.
 type wording []string
 
 func wordingOf(one line) wording {
@@ -27,8 +28,9 @@ func (w wording) resembles(other wording) bool {
 	return len(foreign) <= namesMax
 }
 
-// learnRoutine finds the lines without a term that each node has logged before the first fault.
-func (r *roles) learnRoutine(lines []line, nodes int) {
+// learnStartupLines adds to r.routine the lines that match the leader pattern, name no term, and were logged by every node before the
+// first fault. Not all nodes can have won, so these lines aren't victories.
+func (r *roles) learnStartupLines(lines []line, nodes int) {
 	loggedBy := map[string][]string{}
 	for _, one := range lines {
 		if !r.elected.MatchString(one.Text) || r.termIn(one) > 0 {
@@ -48,8 +50,9 @@ func (r *roles) learnRoutine(lines []line, nodes int) {
 	}
 }
 
-// isVictory reports whether a line shows an election. Beside a usual phrase, it needs a term, a campaign before it, or the wording with
-// which the first leader has won.
+// isVictory reports whether a line announces that its node won an election. It must match the leader pattern, and not be a startup line.
+// A match of the user's own pattern is enough. A built-in phrase also needs a term in the line, a preceding campaign, or the same wording
+// as the first leader's victory, once that is known.
 func (r *roles) isVictory(one line) bool {
 	if !r.elected.MatchString(one.Text) {
 		return false
@@ -65,7 +68,7 @@ func (r *roles) isVictory(one line) bool {
 	return isDeclared || isSupported || r.genuine == nil || words.resembles(r.genuine)
 }
 
-// termIn returns the term that the line of a victory names, or zero.
+// termIn returns the term in a line that matches the leader pattern, or zero if it names none.
 func (r *roles) termIn(one line) uint64 {
 	group := r.elected.SubexpIndex("term")
 	if group > 0 {

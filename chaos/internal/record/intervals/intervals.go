@@ -1,4 +1,10 @@
-// Package intervals computes with periods of a run. A list is "merged" if its intervals are in order and apart.
+// Package intervals does set arithmetic on the time intervals of a run.
+//
+//	exempt := intervals.Merged(faultTimes)
+//	longest := intervals.LongestOutside(outage, exempt)
+//
+// An interval includes its start, but not its end. A list is merged if its intervals are sorted, and neither overlap nor touch. [Merged]
+// produces such a list, and [Outside] requires one.
 package intervals
 
 import (
@@ -10,7 +16,7 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// Always is the time of something that does not depend on time.
+// Always is the interval that contains all times.
 var Always = control.Interval{From: math.MinInt64, To: math.MaxInt64}
 
 // Whole returns an interval that contains the whole run if something was present, and otherwise nothing. Its length does not overflow.
@@ -27,7 +33,7 @@ func Overlap(a, b control.Interval) bool { return a.From < b.To && b.From < a.To
 // Middle returns the time halfway through an interval.
 func Middle(i control.Interval) time.Duration { return i.From + (i.To-i.From)/2 }
 
-// Merged sorts intervals, and joins intervals that overlap or touch.
+// Merged returns the union of the intervals as a merged list, without empty intervals. It sorts its argument in place.
 func Merged(gaps []control.Interval) (apart []control.Interval) {
 	slices.SortFunc(gaps, func(a, b control.Interval) int { return cmp.Compare(a.From, b.From) })
 	for _, gap := range gaps {

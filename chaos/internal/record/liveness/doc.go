@@ -1,8 +1,11 @@
-// Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
-// has a leader, acknowledges writes, answers reads, and each connected member advances.
+// Package liveness defines the lab's liveness requirement, the rule of progress: while a majority of the voters is up and connected for
+// longer than a time limit (the bound), it has a leader, acknowledges writes, answers reads, and each connected member advances. A
+// violation is a [Stall], and its [Symptom] says what was missing. This package has the types and thresholds that the run and the checks
+// share; start with liveness.go.
 //
-// Package pending says what a cluster still owes. Package duty says when the rule applies, package progress checks it, and package
-// diagnosis explains a Stall.
+// Package pending tracks what a cluster has yet to do. Package duty says when the rule applies, package progress checks it, and package
+// diagnosis explains a Stall. A plan is a scripted sequence of faults from package chain, and a storm is a burst of random faults in a
+// plan.
 //
 // harness/docs/reference/checks.md has the bounds and the promises.
 //
@@ -27,8 +30,8 @@
 // In virtual time, messages count as time (work.go). During a stall, 2,000 messages on one link are one second, or more under a high
 // load.
 //
-// A stall must not excuse itself. So only the first plain failover can raise the bound for a leader, and the run is UNKNOWN if it exceeds
-// the default bound. In a plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed.
+// A stall must not raise its own time limit. So only the first plain failover can raise the limit for electing a leader, and the run is
+// UNKNOWN if it exceeds the default. In a plain failover, the leader is killed, paused or isolated, and a majority is undisturbed.
 //
 // After a disk error, some stores stop their Raft but keep the process alive. The lab restarts such a node, as an operator would, if it
 // has no status, is not ready, or has a new role that is not one of Raft's. A stuck node whose status looks normal fails the run.

@@ -7,7 +7,7 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// leakMin is more than the segments and snapshots by which correct nodes usually differ.
+// leakMin is the smallest excess that counts as a leak. Correct nodes usually differ by fewer segments and snapshots.
 const leakMin = 16
 
 // FindLeak returns a node that holds far more of something than before the first fault, and than a peer. It leaves out the nodes that have

@@ -37,7 +37,8 @@ var symptomWords = map[Symptom]string{
 // Words returns a phrase such as "no leader".
 func (s Symptom) Words() string { return symptomWords[s] }
 
-// stormTermMax is far below the usual election timeouts, which begin at 150 ms.
+// stormTermMax is the average length of a term below which elections count as an election storm. It's far below the usual election
+// timeouts, which begin at 150 ms.
 const stormTermMax = 40 * time.Millisecond
 
 // IsStorm reports whether terms have followed each other too fast for an election timeout between them.
@@ -53,21 +54,22 @@ type Stall struct {
 	Follower  string   `json:"follower,omitempty"`  // a connected node that was behind its leader, and applied nothing
 	Command   string   `json:"command,omitempty"`   // such as "add n3"
 	Flood     *Flood   `json:"flood,omitempty"`     // nil unless the wait has used up its bound in messages
-	// Beside has the promises without which the stall would be no violation.
+	// Beside lists the optional guarantees, such as availability during a partial partition, that make this stall a violation.
 	Beside []Promise `json:"beside,omitempty"`
 	// Refused means that the writes of NoCommit were refused, although the majority had a leader.
 	Refused bool `json:"refused,omitempty"`
 
-	// The next fields tell bugs apart: see anomaly.Identify.
+	// State, Error and Errors distinguish stalls that have the same symptom but different causes. anomaly.Identify sets them.
 	State  string   `json:"state,omitempty"`  // the role of the stuck node, or the refused command
 	Error  string   `json:"error,omitempty"`  // the words of the log line that names the stall
 	Errors []string `json:"errors,omitempty"` // those of each error line around it
 }
 
-// RefusedWrites is a kind of NoCommit. A leader that takes no write has another bug than one that cannot replicate it.
+// RefusedWrites is the Kind of a NoCommit stall in which the leader rejected the writes. That points to a different bug than a leader
+// that accepts writes and can't replicate them.
 const RefusedWrites = "refused-writes"
 
-// Kind names the finding of a stall.
+// Kind returns the name of the stall in a finding: its symptom, or RefusedWrites.
 func (s Stall) Kind() string {
 	if s.Refused {
 		return RefusedWrites
@@ -98,7 +100,8 @@ func NeedsNoMajority(op *linearizability.Operation) bool {
 	return op.Kind == workload.Watch || op.Kind == calls.QueryStale
 }
 
-// Hangs reports whether an operation got no answer, not even a refusal. A client program gives up before the timeout.
+// Hangs reports whether an operation timed out, rather than being refused. Half of the timeout is enough, because a client program gives
+// up before the lab's own deadline.
 func Hangs(op *linearizability.Operation, timeout time.Duration) bool {
 	return op.Outcome != linearizability.OK && !op.Starting && op.Return-op.Call >= timeout/2
 }

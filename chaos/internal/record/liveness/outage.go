@@ -70,7 +70,7 @@ func OutagesOf(history []linearizability.Operation, leaderless []control.Interva
 	return outages
 }
 
-// Reported returns the times without a leader for OutagesOf: none, if the lab has only inferred who leads.
+// Reported returns the leaderless periods to pass to OutagesOf. It returns none if the leader was only inferred.
 func Reported(leaderless []control.Interval, seen monitoring.Observed) []control.Interval {
 	if seen.Inferred {
 		return nil
@@ -154,7 +154,7 @@ func (o Outages) Meeting(from, to time.Duration) Outages {
 	return o[:sort.Search(len(o), func(i int) bool { return o[i].From >= to })]
 }
 
-// Longest returns zeros if there is no outage.
+// Longest returns the duration and the start of the longest outage, or zeros if there is none.
 func (o Outages) Longest() (lasted, from time.Duration) {
 	for _, outage := range o {
 		if outage.To-outage.From > lasted {

@@ -8,7 +8,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Promise names a situation in which the plain Raft of the paper need not serve, although a majority is connected.
+// Promise is an optional guarantee of availability, in a situation where plain Raft may stall although a majority is connected.
 type Promise string
 
 const (
@@ -49,7 +49,7 @@ func Parse(lists ...string) (promises []Promise, err error) {
 	return promises, nil
 }
 
-// NamedBy returns the promises that a user asks for who names these faults. The steps of a chain name none.
+// NamedBy returns the optional guarantees that a user implies by scheduling these faults explicitly. The steps of a plan imply none.
 func NamedBy(faults ...fault.Fault) (promises []Promise) {
 	for _, f := range faults {
 		promises = withNames(promises, promise.ExtrasFor(f))

@@ -8,6 +8,8 @@
 // identify and describe a failure that a check has found. Users list these identities in known.yml, so one place in a program must give
 // the same words on each node, with each seed, and in each release of the lab. words.go removes all that varies from a line.
 //
+// The kind or shape of a line is its text without timestamps, numbers and node names, which identifies the statement that logged it.
+//
 // Start with [ExitOf] for exits, [Exceptions] for stack traces, and [ErrorsOf] for the other errors.
 package logs
 
@@ -53,7 +55,7 @@ func (e Exit) MayBeDeliberate() bool {
 	return !bySignal && !panics.OfGo.MatchString(e.Line)
 }
 
-// fatal matches a line that says less: the level of a logger, or a signal.
+// fatal matches weaker evidence for the reason of an exit than an assertion or an exception: a fatal log level, or a signal.
 var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fatal|panic)\b)|\bSIG(SEGV|BUS|FPE|ILL)\b|crashed by signal`)
 
 // ExitOf returns the exit of a node with this log.
@@ -62,8 +64,8 @@ func ExitOf(node, log string) Exit {
 	return Exit{Node: node, Line: QuoteReason(reason)}
 }
 
-// lastProcess returns the end of a log. A log has no mark for a restart, but a program begins with the same line each time. A line that
-// repeats at once is no such beginning.
+// lastProcess returns the lines that the node's last process logged. Logs don't mark restarts, so it looks for the last repetition of the
+// first line, which a binary prints at each start. If the second line already repeats the first, it returns the whole tail.
 func lastProcess(lines []string) []string {
 	tail := lines[max(0, len(lines)-reportLinesMax):]
 	if len(lines) < 2 || Shape(lines[0]) == "" || Shape(lines[0]) == Shape(lines[1]) {
@@ -112,8 +114,8 @@ func newException(lines []string) (last string) {
 
 var wordOrComparison = regexp.MustCompile(`[\pL\pN]+|[<>=!]=| [<>] `)
 
-// Kind is equal for two nodes that have ended for the same reason. It has no number, so that it outlasts an edit of the program. Of an
-// assertion it has all words and comparisons, because a long path or signature can come before the condition.
+// Kind returns the reason of the exit in a form that is the same on every node. It has no numbers, so that it survives edits to the
+// source. For an assertion it keeps all words and comparisons, because a long path or signature can precede the condition.
 func (e Exit) Kind() string {
 	message := messageOf(e.Line)
 	if !panics.GivesUp.MatchString(message) {
@@ -146,7 +148,7 @@ const CodePrefix = "exit code "
 // CodeKind takes the place of Kind for an exit that IsWordless.
 func (e Exit) CodeKind() string { return CodePrefix + strconv.Itoa(e.Code) }
 
-// IsSymptom reports whether known.yml knows the exit by its kind. It knows a panic of Go by the check of the logs.
+// IsSymptom reports whether known.yml identifies the exit by its Kind. A Go panic is identified by the check of the logs instead.
 func (e Exit) IsSymptom() bool { return e.Kind() != "" && !panics.OfGo.MatchString(e.Line) }
 
 // HasReason reports whether the line of a node says the same as that of the exit.

@@ -80,7 +80,7 @@ func messageOf(line string) string {
 	return strings.Join(valuesOf(fields, slices.Concat(messageFields, errorFields)), ": ")
 }
 
-// Readable is like quote, but has of a structured line only its level, its message, its error, and its positions in the Raft log.
+// Readable is like Quote, but reduces a structured line to its level, message and error, and its positions in the Raft log.
 func Readable(line string) string {
 	fields := fieldsOf(line)
 	text := messageOf(line)
@@ -97,7 +97,7 @@ func Readable(line string) string {
 	return Quote(text)
 }
 
-// QuoteReason is like quote, but keeps the message of a long structured line, wherever it stands.
+// QuoteReason is like Quote, but keeps the message of a long structured line, wherever in the line it is.
 func QuoteReason(line string) string {
 	const headMax = fault.QuotedMax / 2
 

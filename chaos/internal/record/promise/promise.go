@@ -1,4 +1,10 @@
-// Package promise has the one table of what a system may promise, which --promised and --not-promised both read.
+// Package promise lists the guarantees that a system can make about faults, such as durability after a power cut. The flags --promised
+// and --not-promised both take their names from this table.
+//
+//	promise.ExtrasFor(fault.Fault{Kind: fault.OneWay}) // ["asymmetric-partitions"]
+//
+// Most guarantees are assumed until the user opts out. An extra guarantee goes beyond plain Raft, such as availability during a partial
+// partition, and isn't assumed. Start with [All].
 package promise
 
 import (
@@ -10,12 +16,13 @@ import (
 	"raftlab/internal/text/suggest"
 )
 
-// Promise names the faults that a system must survive, or serve under, only because it says so.
+// Promise is a guarantee that a system survives a class of faults, or stays available under them.
 type Promise struct {
 	Name string
 	// Extra means that plain Raft need not serve under these faults. All other promises hold until the user takes them back.
 	Extra bool
-	// ByName means that a failure under these faults is a warning, unless --promised has this very name. The word all is about serving.
+	// ByName means that a failure under these faults is only a warning, unless --promised names this guarantee explicitly. `--promised all`
+	// doesn't include it, because that only covers availability.
 	ByName bool
 	// Covers reports whether a fault belongs to the promise, in a cluster of this size.
 	Covers func(f fault.Fault, nodes int) bool
@@ -88,7 +95,7 @@ func stopsWrites(f fault.Fault, _ int) bool {
 	return f.Kind.Type().Impact.Nodes == fault.Blocked || f.Kind.DiskHarm().StopsWrites()
 }
 
-// Names returns those of all promises.
+// Names returns the names of all guarantees.
 func Names() (names []string) {
 	for _, p := range All {
 		names = append(names, p.Name)
@@ -96,7 +103,7 @@ func Names() (names []string) {
 	return names
 }
 
-// Check accepts a promise, a type of fault, or one of the other words.
+// Check returns an error unless the word names a guarantee or a fault type, or is one of `others`.
 func Check(word string, others ...string) error {
 	known := slices.Concat(Names(), humanize.Strings(fault.Kinds()), others)
 	_, isType := fault.KindOf(word)
@@ -116,7 +123,7 @@ func ExtrasFor(f fault.Fault) (names []string) {
 	return names
 }
 
-// extraOf has the promise to serve under the faults that another promise only survives.
+// extraOf maps a guarantee to survive some faults to the extra guarantee to stay available under them.
 var extraOf = map[string]string{"disk-errors": BadDisks, "clocks": FastClocks}
 
 // ExtrasNamed returns the extra promises that a word of --promised makes. It has none if each system must serve under its faults.

@@ -1,4 +1,10 @@
-// Package records has the checks of a history file that a run and the command check share.
+// Package records reads and validates individual files of a run directory, for both a live run and `raftlab check`. Unlike package
+// record, it doesn't need a complete run.
+//
+//	problem, _ := records.File{History: history, Written: &counts}.Check()
+//
+// Start with [File], which decides whether a history is complete and unchanged. logorder.go checks the log indexes in a history,
+// logtimes.go reads node logs with their timestamps, and waits.go stores the stack dumps of stalled nodes.
 package records
 
 import (
@@ -22,7 +28,7 @@ type File struct {
 
 // Check returns why the history cannot be trusted, or else what it was compared with. Both are empty if there is nothing to compare it
 // with, as after a killed run.
-func (f File) Check() (doubt, compared string) {
+func (f File) Check() (problem, compared string) {
 	read := linearizability.Count(f.History.Operations)
 	written := read
 	if f.Written != nil {
@@ -34,15 +40,15 @@ func (f File) Check() (doubt, compared string) {
 	}
 	switch {
 	case f.Failed != "":
-		doubt = f.Failed
+		problem = f.Failed
 	case f.History.Torn != "":
-		doubt = "the history is truncated: " + f.History.Torn
+		problem = "the history is truncated: " + f.History.Torn
 	case f.Changed != "":
-		doubt = f.Changed
+		problem = f.Changed
 	case f.Damaged != "":
-		doubt = "cannot compare the history with its checksum, because run.json cannot be read: " + f.Damaged
+		problem = "cannot compare the history with its checksum, because run.json cannot be read: " + f.Damaged
 	case read != written:
-		doubt = fmt.Sprintf("the lab recorded %+v, but the file contains %+v", written, read)
+		problem = fmt.Sprintf("the lab recorded %+v, but the file contains %+v", written, read)
 	}
-	return doubt, compared
+	return problem, compared
 }

@@ -8,10 +8,10 @@ import (
 	"raftlab/internal/text/stacks"
 )
 
-// waitsFile has what a node has printed about its goroutines or threads, when a repetition of the run was stopped during its stall.
+// waitsFile holds a node's dump of its goroutines or threads, taken by repeating the run and stopping it during the stall.
 const waitsFile = "waits"
 
-// Waits returns the files that WriteWaits has stored, by node.
+// Waits returns the stack dumps that WriteWaits has stored, by node.
 func Waits(run string) map[string]string {
 	all := map[string]string{}
 	for _, node := range nodesOf(run) {
@@ -23,7 +23,8 @@ func Waits(run string) map[string]string {
 	return all
 }
 
-// WriteWaits stores in a run what the nodes have printed at the end of its stopped repetition.
+// WriteWaits copies the nodes' stack dumps from `stopped`, a repetition that was stopped during the stall, into the directory of the
+// original run.
 func WriteWaits(run, stopped string) error {
 	for _, node := range nodesOf(stopped) {
 		log, _ := harness.ReadFile(stopped, filepath.Join("nodes", node, "log")) // a node without a log has printed nothing

@@ -110,7 +110,7 @@ func (r *Recorder) add(e event, data []byte) {
 	r.decode(e, data)
 }
 
-// postpone doubles a full backlog, because append would copy a long one much more often.
+// postpone appends an event to the backlog. It doubles the capacity itself, because append would copy a long slice much more often.
 func (r *Recorder) postpone(e event) {
 	if len(r.backlog) == cap(r.backlog) {
 		r.backlog = slices.Grow(r.backlog, len(r.backlog)+1)
@@ -165,7 +165,7 @@ func (r *Recorder) decodeBacklog() {
 	r.spool.clear()
 }
 
-// decode follows the arrivals also when the record is full, so that no message in it looks lost.
+// decode adds an event to the record. Once the record is full, it still tracks arrivals, so that no recorded message looks lost.
 func (r *Recorder) decode(e event, data []byte) {
 	isFull := max(len(r.record.Messages), len(r.conns)) >= messagesMax
 	if isFull && r.record.Full == 0 {

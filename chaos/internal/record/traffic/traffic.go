@@ -3,6 +3,11 @@
 // A Recorder only listens. It holds nothing back, draws no random number and sets no timer, so a seed gives the same run with it and
 // without it. The decoders of applications name the messages. Of a body in JSON or protobuf, the record keeps the numbers and booleans, but
 // no text.
+//
+// The Recorder decodes lazily: it spools the raw bytes until its backlog is full or the record is needed, so most passing runs never pay
+// for decoding. It also counts the messages on each link, to detect livelocks (work.go).
+//
+// Start with [Record] for the stored format, and [Recorder.Record] for how it's produced.
 package traffic
 
 import (
