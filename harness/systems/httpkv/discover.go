@@ -116,7 +116,10 @@ func (d *discovery) findPutAndGet(ctx context.Context, t *trial) error {
 			store := d.store.with(map[linearizability.Kind]string{linearizability.Put: put, linearizability.Get: get}, d.schema)
 			pair := store.newTrial(t.cluster)
 			err := pair.run(ctx, pair.register, pair.findWriter)
-			if pair.read.contains(pair.put.op.Value) {
+			isShown := pair.read.contains(pair.put.op.Value)
+			if isShown && pair.appends(ctx) {
+				err = misfit{d.store.wrong("put", "%s appends to the value; write the requests under grpc · %s", put, pair.last)}
+			} else if isShown {
 				d.found = pair
 				d.propose("get", get)
 				d.propose("put", put)
@@ -130,6 +133,17 @@ func (d *discovery) findPutAndGet(ctx context.Context, t *trial) error {
 		}
 	}
 	return failure
+}
+
+// appends reports whether a second put leaves the first value in place. A store may take each operation that it doesn't know for an append.
+func (t *trial) appends(ctx context.Context) bool {
+	second := t.write(ctx, t.put.node, linearizability.Put, t.put.op.Key, "")
+	if !t.tookEffect(ctx, second) {
+		return false
+	}
+
+	_, value := t.valueIn(*t.last.reply)
+	return strings.Contains(value, t.put.op.Value)
 }
 
 // findWrite proposes the first delete or cas that passes the steps of a trial at the writer.

@@ -354,6 +354,25 @@ func TestInitProposesNoRequestAndNoIndexThatHasNoEffect(t *testing.T) {
 	}
 }
 
+func TestInitProposesNoPutThatAppends(t *testing.T) {
+	p := startGRPC(t, grpcStyles["the operation in a string, and registered clients"])
+	handle := p.node(true)
+	appendsUnlessPut := func(ctx context.Context, method string, request map[string]any) (string, error) {
+		if request["op"] == "PUT" || request["op"] == "put" {
+			p.mu.Lock()
+			request["value"] = p.data[request["key"].(string)] + request["value"].(string)
+			p.mu.Unlock()
+		}
+		return handle(ctx, method, request)
+	}
+	p.cluster.endpoints["n1"] = grpctest.Server{Proto: p.lines["proto"][0], Handle: appendsUnlessPut}.Start(t)
+
+	p.initialise(t)
+	if put := p.lines["put"][0]; !strings.Contains(put, `"op":"Put"`) {
+		t.Errorf("got the request %s", put)
+	}
+}
+
 func TestARunWithoutRequestsPrintsThoseThatWork(t *testing.T) {
 	p := startGRPC(t, grpcStyles["plain errors"])
 	store := p.system()
