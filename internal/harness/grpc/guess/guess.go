@@ -43,9 +43,14 @@ var (
 	requestName   = words("(request|req|command|cmd|op)(id|seq|num|number|no)|(client)?(seq|sequence|serial)(id|num|number|no)?")
 	operationName = words("op|operation|optype|type|cmd|command|commandtype|action|method")
 	strongName    = words(".*(linearizable|strong)(read)?|consistent")
+	negatedName   = words(".*(non|not|no|un)(linearizable|strong)(read)?")
 	deletionName  = words("(is)?(deleted?|tombstone)")
 	termName      = words("(current|raft)?term")
 )
+
+func asksForStrongRead[Name ~string](name Name) bool {
+	return matches(strongName, name) && !matches(negatedName, name)
+}
 
 // Requests returns the requests that may perform an operation, such as `KV/Get {"key":"{key}"}`. Those with a method of its own come first.
 func Requests(schema grpc.Schema, kind linearizability.Kind) []string {
@@ -145,7 +150,7 @@ func (b *builder) value(field protoreflect.FieldDescriptor, depth int) string {
 // flag sets a field that asks for a linearizable read, or that turns a put into a delete.
 func (b *builder) flag(field protoreflect.FieldDescriptor) string {
 	deletes := b.kind == linearizability.Delete && matches(deletionName, field.Name())
-	if deletes || b.kind == linearizability.Get && matches(strongName, field.Name()) {
+	if deletes || b.kind == linearizability.Get && asksForStrongRead(field.Name()) {
 		b.selects = b.selects || deletes
 		return "true"
 	}
@@ -177,7 +182,7 @@ func (b *builder) nested(field protoreflect.FieldDescriptor, depth int) string {
 func (b *builder) choice(values []string) string {
 	for _, value := range values {
 		isOperation := matches(verbs[b.kind], value)
-		if isOperation || b.kind == linearizability.Get && matches(strongName, value) {
+		if isOperation || b.kind == linearizability.Get && asksForStrongRead(value) {
 			b.selects = b.selects || isOperation
 			return `"` + value + `"`
 		}
