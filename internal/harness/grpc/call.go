@@ -43,6 +43,8 @@ type Reply struct {
 	Text []byte
 }
 
+var errNoMessage = errors.New("the status is OK, but the reply is not one uncompressed message")
+
 // Call sends a request in JSON. If the server may have received it, an error wraps attempt.ErrNoReply.
 func (s Server) Call(ctx context.Context, m Method, request string) (Reply, error) {
 	message, err := m.Encode(request)
@@ -55,8 +57,8 @@ func (s Server) Call(ctx context.Context, m Method, request string) (Reply, erro
 		return reply, err
 	}
 	reply.Text, err = m.decode(reply.Text)
-	if err != nil { // each gRPC library reports this code
-		return Reply{Internal, fmt.Appendf(nil, "the reply is no %s: %v", m.Output().FullName(), err)}, nil
+	if err != nil { // a gRPC library reports INTERNAL, but a user may have declared that as a refusal
+		return Reply{}, fmt.Errorf("%w: the reply is no %s: %v", attempt.ErrNoReply, m.Output().FullName(), err)
 	}
 	return reply, nil
 }
@@ -64,6 +66,9 @@ func (s Server) Call(ctx context.Context, m Method, request string) (Reply, erro
 // Answers returns nil if the server gives any status to a call of the standard health check.
 func (s Server) Answers(ctx context.Context) error {
 	_, err := s.exchange(ctx, "/grpc.health.v1.Health/Check", nil)
+	if errors.Is(err, errNoMessage) {
+		return nil
+	}
 	return err
 }
 
@@ -243,7 +248,7 @@ func (st *stream) reply(trailers *http2.MetaHeadersFrame) (Reply, error) {
 	data := st.received
 	isOneMessage := len(data) >= prefixBytes && data[0] == 0 && int(binary.BigEndian.Uint32(data[1:])) == len(data)-prefixBytes
 	if !isOneMessage {
-		return Reply{Internal, []byte("the reply is not one uncompressed message")}, nil
+		return Reply{}, errNoMessage
 	}
 	return Reply{OK, data[prefixBytes:]}, nil
 }

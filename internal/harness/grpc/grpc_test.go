@@ -120,6 +120,16 @@ func TestACallThatEndsAtTheServerMayHaveTakenEffect(t *testing.T) {
 	}
 }
 
+func TestAnUnreadableReplyHasNoCodeThatCouldBeDeclaredAsARefusal(t *testing.T) {
+	withBytes := grpctest.Write(t, strings.Replace(echo, "string text", "bytes text", 1))
+	noUTF8 := func(context.Context, string, map[string]any) (string, error) { return `{"text":"/w=="}`, nil }
+	server := at(grpctest.Server{Proto: withBytes, Handle: noUTF8}.Start(t))
+
+	if got, err := server.Call(t.Context(), echoMethod(t), "{}"); !errors.Is(err, attempt.ErrNoReply) {
+		t.Errorf("got %v %s and the error %v", got.Code, got.Text, err)
+	}
+}
+
 func TestACallWithoutAConnectionHasNotTakenEffect(t *testing.T) {
 	server := grpc.Server{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("refused") }}
 
