@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/text/mask"
 	"raftlab/internal/text/stacks"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -116,7 +117,7 @@ func (g *guest) abandon(cause error) {
 		clues = fmt.Sprintf("; it was in %s at %s", frames[0].Function, frames[0].Line)
 	}
 	if line != "" {
-		clues += fmt.Sprintf("; it kept logging %.200q", line)
+		clues += fmt.Sprintf("; it kept logging %.200q", mask.Text(line))
 	}
 	clues += g.describeRequest()
 

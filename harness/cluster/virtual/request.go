@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/text/mask"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -64,7 +65,11 @@ var printable = regexp.MustCompile(`[ -~]{3,}`)
 
 // String returns the method and the path of an HTTP request. Of another protocol, it returns what is readable, such as the key.
 func (r request) String() string {
-	text, _, _ := strings.Cut(r.text, " HTTP/1.")
+	if strings.HasPrefix(r.text, "PRI * HTTP/2.0") { // the compressed headers follow this preface
+		return "a call in gRPC or HTTP/2"
+	}
+
+	text, _, _ := strings.Cut(mask.Text(r.text), " HTTP/1.")
 	words := printable.FindAllString(text, -1)
 	if len(words) == 0 {
 		return "a binary message"
