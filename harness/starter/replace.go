@@ -16,12 +16,14 @@ import (
 var clientFields = []string{"prepare", "client", "go-client", "functions", "http", "grpc"}
 
 // IsTemplate reports whether the field http or grpc, with these values by their names, is still what Describe or DescribeGRPC writes.
-func IsTemplate(api map[string]string) bool {
+// A list has one item in each line.
+func IsTemplate(api map[string]string, protos []string) bool {
 	var template map[string]map[string]string
 	_ = yaml.Unmarshal([]byte(anyAPI), &template) // the constant is valid
 
-	_, hasProto := api["proto"]
-	return hasProto && len(api) == 1 || maps.Equal(api, template["http"])
+	listed, hasProto := api["proto"]
+	isOwnList := listed == "" || listed == strings.Join(protos, "\n")
+	return hasProto && isOwnList && len(api) == 1 || maps.Equal(api, template["http"])
 }
 
 // ReplaceClient gives the section of a compose file the client of the proposal. All other lines of the file stay as they are.

@@ -93,6 +93,7 @@ func TestProtocolReplacesAnUneditedTemplateAndKeepsTheOtherLines(t *testing.T) {
 func TestProtocolKeepsAnEditedClientAndSaysHowToGoOn(t *testing.T) {
 	for _, c := range []struct{ flags, file, old, edit, advice string }{
 		{"", "docker-compose.yml", "GET /kv/", "GET /keys/", "client: raftlab-client"},
+		{" --protocol grpc", "docker-compose.yml", "proto: []", "proto: [../api/kv.proto]", "client: raftlab-client"},
 		{" --protocol own", "raftlab-client.go", "fill in the function put", "mine", "delete or rename"},
 	} {
 		clitest.EnterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n"})

@@ -21,11 +21,6 @@ import (
 // replaceTemplate gives the section the client for o.protocol, if its present one has nothing that the user wrote. It returns true if the
 // user must first adapt the new one.
 func replaceTemplate(stdout io.Writer, f *folder.Folder, o options) (adapt bool, err error) {
-	old, err := uneditedTemplate(f)
-	if err != nil {
-		return false, err
-	}
-
 	main := ""
 	if pkg := f.Flags["go"]; pkg != "" {
 		main, _ = filepath.Abs(filepath.Join(f.Dir, pkg)) // the compose file was read, so the working directory exists
@@ -35,15 +30,22 @@ func replaceTemplate(stdout io.Writer, f *folder.Folder, o options) (adapt bool,
 		return false, exit.Usage("cannot read the services of %s: %v", f.File(), err)
 	}
 	node := services[max(0, slices.IndexFunc(services, func(s starter.Service) bool { return s.Build != "" }))]
+	protos := findProtos(f.Dir, node)
+
+	old, err := uneditedTemplate(f, protos)
+	if err != nil {
+		return false, err
+	}
 
 	p := starter.Unknown()
-	if err := o.chooseClient(stdout, &p, main, findProtos(f.Dir, node)); err != nil {
+	if err := o.chooseClient(stdout, &p, main, protos); err != nil {
 		return false, err
 	}
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
 	}
-	forNodes := slices.DeleteFunc(strings.Split(f.Prepare, " && "), func(step string) bool { return step == starter.BuildClient })
+	steps := strings.Split(strings.TrimSpace(f.Prepare), " && ") // a block in YAML ends with a line break, which no && may follow
+	forNodes := slices.DeleteFunc(steps, func(step string) bool { return step == starter.BuildClient })
 	p.Prepare = strings.Join(slices.DeleteFunc(append(forNodes, p.Prepare), func(step string) bool { return step == "" }), " && ")
 
 	if err := p.ReplaceClient(f.File(), o.clientField(p)); err != nil {
@@ -60,7 +62,7 @@ func replaceTemplate(stdout io.Writer, f *folder.Folder, o options) (adapt bool,
 
 // uneditedTemplate returns the source of the client program, or an empty string if there is none. It returns an error if the client is the
 // user's work.
-func uneditedTemplate(f *folder.Folder) (path string, err error) {
+func uneditedTemplate(f *folder.Folder, protos protoFiles) (path string, err error) {
 	const refusal = "--protocol has no effect on an existing client"
 	byField := exit.Usage("%s; to discard it, replace the field client, http or grpc in %s with the line client: %s",
 		refusal, f.File(), starter.Program)
@@ -70,7 +72,7 @@ func uneditedTemplate(f *folder.Folder) (path string, err error) {
 		for name := range f.HTTP.Fields {
 			values[name] = f.HTTP.Text(name)
 		}
-		if !starter.IsTemplate(values) {
+		if !starter.IsTemplate(values, protos.paths) {
 			return "", byField
 		}
 		return "", nil
