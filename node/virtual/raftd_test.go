@@ -81,20 +81,43 @@ var impossible = map[string]string{
 	"machine-off":        "machines",
 }
 
+// needsFiveNodes contains the scenarios that would test less on three nodes, with the reason.
+var needsFiveNodes = map[string]string{
+	"partition-minority":      "isolates the leader with a follower",
+	"halves":                  "has several nodes on each side",
+	"partition-ring":          "gives each node another majority",
+	"bridge":                  "has several nodes on each side",
+	"each-node":               "takes five turns",
+	"overlap":                 "loses two nodes at once",
+	"clock-jump":              "changes the clocks of two nodes",
+	"slow-disk":               "slows two disks",
+	"member-churn":            "removes two nodes",
+	"replace-under-partition": "changes members while a node is isolated",
+	"wipe-rejoin":             "wipes two nodes at once",
+	"replace-all":             "names five nodes",
+	"everything":              "overlaps its faults",
+}
+
 func TestRaftdKeepsItsPromise(t *testing.T) {
-	keepsPromise(t, *scenario)
+	keepsPromise(t, *scenario, 5)
 }
 
 func TestRaftdPassesAllOtherScenarios(t *testing.T) {
 	for _, s := range schedule.Scenarios {
-		if impossible[s.Name] == "" && s.Name != *scenario {
-			t.Run(s.Name, func(t *testing.T) { keepsPromise(t, s.Name) })
+		if impossible[s.Name] != "" || s.Name == *scenario {
+			continue
 		}
+
+		nodes := 3 // cost half as much as five
+		if needsFiveNodes[s.Name] != "" {
+			nodes = 5
+		}
+		t.Run(s.Name, func(t *testing.T) { keepsPromise(t, s.Name, nodes) })
 	}
 }
 
 // keepsPromise draws the schedule from a fixed seed, so that the test has the same result each time. RAFTLAB_SEED and -seeds select others.
-func keepsPromise(t *testing.T, scenario string) {
+func keepsPromise(t *testing.T, scenario string, nodes int) {
 	s, err := schedule.FindScenario(scenario)
 	if err != nil {
 		t.Fatal(err)
@@ -109,6 +132,7 @@ func keepsPromise(t *testing.T, scenario string) {
 	system, backend := withCaches(), raftd(t)
 	planned, _ := s.ScheduleOn(t.Context(), backend, system, chaostest.Seed(t))
 	planned.Load = s.Load
+	planned.Nodes = nodes
 	if *file != "" {
 		lines, err := os.ReadFile(*file)
 		if err != nil {
