@@ -26,6 +26,7 @@ var binaries string
 
 // Main builds raftlab and raftd-lab, puts them first in PATH, and runs the tests. All tests are long, so -short builds nothing.
 func Main(m *testing.M) {
+	flag.BoolVar(&update, "update", false, "write the output of the commands into the tutorials")
 	flag.Parse()
 	if testing.Short() {
 		m.Run()

@@ -5,40 +5,57 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"raftlab/chaos/internal/e2e/transcript"
 )
+
+// update is the flag -update, which Main defines.
+var update bool
 
 var (
-	consoleBlock = regexp.MustCompile("(?s)```console(\n.*?)```")
-	// figure matches a number or a duration, such as 1m12s.
-	figure = regexp.MustCompile(`\d(,\d|[\d.hms])*`)
+	consoleBlock = regexp.MustCompile("(?s)```console\n.*?```")
+	// typedCommand captures a command of a console block, and the output that the page shows for it.
+	typedCommand = regexp.MustCompile("(?m)^\\$ (.*)\n((?:[^$`\n].*\n|\n)*)")
 )
 
-func withoutFigures(text string) string {
-	return strings.Join(strings.Fields(figure.ReplaceAllString(text, "N")), " ")
-}
+// readersDirectory replaces the test's directory in a page.
+const readersDirectory = "/home/me/raftlab"
 
-// FollowTutorial types each command of a page after the prefix, and returns the exit codes. The output must have the parts of the page
-// that `lasting` matches.
-func FollowTutorial(t *testing.T, path, dir, prefix string, lasting *regexp.Regexp) (codes []int) {
+// FollowTutorial types each command of a page after the prefix, and returns the exit codes. Apart from its figures, the page must show
+// what the commands print. With -update, a test that passes writes their output into the page instead.
+func FollowTutorial(t *testing.T, path, dir, prefix string) (codes []int) {
 	t.Helper()
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	for _, block := range consoleBlock.FindAllStringSubmatch(string(page), -1) {
-		for _, part := range strings.Split(block[1], "\n$ ")[1:] {
-			line, shown, _ := strings.Cut(part, "\n")
-			output, code := Shell(t, dir, prefix+line)
-			t.Logf("$ %s\n%s", line, output)
-			codes = append(codes, code)
+	follow := func(step string) string {
+		parts := typedCommand.FindStringSubmatch(step)
+		line, shown := parts[1], parts[2]
+		output, code := Shell(t, dir, prefix+line)
+		t.Logf("$ %s\n%s", line, output)
+		codes = append(codes, code)
 
-			for _, want := range lasting.FindAllString(shown, -1) {
-				if !strings.Contains(withoutFigures(output), withoutFigures(want)) {
-					t.Fatalf("the output lacks this line of the page:\n%s", want)
-				}
-			}
+		current, err := transcript.Renew(shown, strings.ReplaceAll(output, dir, readersDirectory))
+		if err != nil {
+			t.Errorf("%s: %v", line, err)
+		} else if !update && !transcript.Alike(shown, current) {
+			t.Errorf("%s: if this change is meant, run this test with -update\nthe page shows:\n%s\nthe command prints:\n%s", line, shown, current)
 		}
+		return "$ " + line + "\n" + current
 	}
+	renewed := consoleBlock.ReplaceAllStringFunc(string(page), func(block string) string {
+		return typedCommand.ReplaceAllStringFunc(block, follow)
+	})
+
+	t.Cleanup(func() { // the caller first checks the exit codes
+		if !update || t.Failed() {
+			return
+		}
+		if err := os.WriteFile(path, []byte(renewed), 0o644); err != nil {
+			t.Error(err)
+		}
+	})
 	return codes
 }

@@ -3,7 +3,6 @@ package containers
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 
@@ -13,9 +12,6 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/testenv"
 )
-
-// lastingLine matches what a tutorial teaches: findings, their messages, and verdicts. Lines of progress depend on the machine.
-var lastingLine = regexp.MustCompile(`(?m)^(Finding|PASS|FAIL|checks|broken| +\S+ → ).*`)
 
 // tutorialFolder does the first step of the tutorial, but builds no lab.
 func tutorialFolder(t *testing.T) string {
@@ -42,7 +38,7 @@ func TestTheApplicationTutorialFindsRepeatsAndFixesItsBug(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/application.md", tutorialFolder(t), "", lastingLine)
+	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/application.md", tutorialFolder(t), "")
 	if want := []int{verdict.ExitFail, 0, verdict.ExitFail, 0, verdict.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
 	}

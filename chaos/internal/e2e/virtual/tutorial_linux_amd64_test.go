@@ -35,7 +35,7 @@ func linkedClone(t *testing.T) string {
 	return dir
 }
 
-// The test leaves out `make chaos`, which is a step of .ci/run.
+// The test leaves out `make chaos`, which is a step of .ci/all.
 func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -53,9 +53,7 @@ func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
 	dir := linkedClone(t)
 	e2e.WriteFiles(t, dir, map[string]string{"mine.txt": string(schedule[1])})
 
-	// These are the lines that the page explains. Which node wins an election does not matter.
-	lasting := regexp.MustCompile(`(?m)^((run|clients|history|checks|PASS|title|cause|report|repeat) .*|FAIL)|(fault|healed) #\d \w+`)
-	codes := e2e.FollowTutorial(t, path, dir, withoutEngine, lasting)
+	codes := e2e.FollowTutorial(t, path, dir, withoutEngine)
 	if want := []int{verdict.ExitPass, verdict.ExitPass, verdict.ExitFail}; !slices.Equal(codes, want) {
 		t.Errorf("the scenario, the schedule and the planted bug exit with %v, want %v", codes, want)
 	}
@@ -77,9 +75,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	// The titles, the first causes and the verdicts do not depend on which node wins an election.
-	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(cause|found|wrote|not covered:|PASS|FAIL) .*)`)
-	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
+	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })
 	if !slices.Equal(failures, []int{verdict.ExitFail, verdict.ExitFail}) {

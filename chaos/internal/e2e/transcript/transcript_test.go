@@ -1,0 +1,67 @@
+package transcript
+
+import "testing"
+
+const output = `run     default
+compiling raftd; later runs only recompile what changed
+   3.1s  fault #1 partition leader: n4
+   4.0s  leader n3 term 3
+  15.0s  fault #2 kill follower: n2
+  16.0s  fault #3 pause follower: n1
+title   A new title.
+events  0.001 s  n1 is the leader
+        0.095 s  n1 acknowledges a put
+FAIL    linearizable
+`
+
+func TestRenewKeepsTheChosenPassagesWithTodaysWords(t *testing.T) {
+	for shown, want := range map[string]string{
+		"run     old\n...\n": "run     default\n...\n",
+		"...\nFAIL    old\n": "...\nFAIL    linearizable\n",
+		"...\n":              "...\n",
+		"...\nrun  x\n...\n": "run     default\n...\n",
+
+		"...\nevents  2 s  n5 is the leader\n...\nFAIL    a\n": "...\nevents  0.001 s  n1 is the leader\n...\nFAIL    linearizable\n",
+
+		"...\n   1.0s  fault #9 kill follower: n5\n...\n": "...\n  15.0s  fault #2 kill follower: n2\n...\n",
+
+		"...\n   1.0s  fault a\n   2.0s  fault b\n...\ntitle   Old.\nevents  one\n...\n": `...
+   3.1s  fault #1 partition leader: n4
+   4.0s  leader n3 term 3
+  15.0s  fault #2 kill follower: n2
+...
+title   A new title.
+events  0.001 s  n1 is the leader
+        0.095 s  n1 acknowledges a put
+...
+`,
+	} {
+		if got, err := Renew(shown, output); got != want || err != nil {
+			t.Errorf("for\n%sgot the error %v and\n%swant\n%s", shown, err, got, want)
+		}
+	}
+}
+
+func TestAPageThatOmitsNothingGetsTheWholeOutput(t *testing.T) {
+	if got, err := Renew("", "a warning\n"); got != "a warning\n" || err != nil {
+		t.Errorf("got %q and the error %v", got, err)
+	}
+}
+
+func TestRenewFailsIfAPassageIsGone(t *testing.T) {
+	for _, shown := range []string{"...\nPASS    all\n...\n", "...\ntitle   a\ncause   b\n...\n", "...\nFAIL    a\n...\ntitle   b\n"} {
+		if got, err := Renew(shown, output); err == nil {
+			t.Errorf("for\n%sgot\n%s", shown, got)
+		}
+	}
+}
+
+func TestOnlyFiguresAndSpacingMayDiffer(t *testing.T) {
+	const shown = "  9.5s  n1 has hash ef7262400b4e3955 after 1,277 writes in 1.2ms"
+	if !Alike(shown, "1m12s  n4 has hash 00a1b2c3d4e5f607\n after 98 writes in 800µs") {
+		t.Error("other figures count as a difference")
+	}
+	if Alike(shown, "  9.5s  n1 has hash ef7262400b4e3955 after 1,277 reads in 1.2ms") {
+		t.Error("another word does not count as a difference")
+	}
+}
