@@ -189,7 +189,7 @@ func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
 	err := b.Run(t.Context()).Write(out)
 	junit, _ := os.ReadFile(filepath.Join(out, batch.JUnitFile))
 	red := regexp.MustCompile(`(?s)<testcase [^>]*time="[\d.]+">\s*<failure.*</failure>`).FindString(string(junit))
-	for _, want := range []string{"wrong reply: Get on ", "contradicts: ", "a weakness", report.FileName, "reproduce: " + saved.Again} {
+	for _, want := range []string{"wrong reply: Get on ", "contradicts: ", "a weakness", report.FileName, "repeat: " + saved.Again} {
 		if !strings.Contains(red, want) {
 			t.Errorf("the failure lacks %q (error %v):\n%s", want, err, junit)
 		}

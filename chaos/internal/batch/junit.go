@@ -60,7 +60,7 @@ func (r Row) testCase(out string) report.Case {
 		about = append(about, "report: "+filepath.Join(out, page))
 	}
 	if r.Again != "" {
-		about = append(about, "reproduce: "+r.Again)
+		about = append(about, "repeat: "+r.Again)
 	}
 
 	c.Out = printable(about)

@@ -76,7 +76,7 @@ func (r Run) JUnit(w io.Writer) error {
 	for _, c := range r.checksOrReason() {
 		test := Case{Name: c.Name, Verdict: c.Verdict, Message: c.Reason, Details: strings.TrimSpace(c.Reason + "\n" + c.Looked), Out: c.Looked}
 		if r.Again != "" {
-			test.Details += "\nreproduce: " + r.Again
+			test.Details += "\nrepeat: " + r.Again
 		}
 		if r.skips(c) {
 			test.Verdict = verdict.Nothing

@@ -17,7 +17,7 @@ func TestTheFirstScreenExplainsTheFailure(t *testing.T) {
 	if height := tab.Text("innerHeight"); height != "900" {
 		t.Fatalf("the height of the screen is %s, want 900", height)
 	}
-	for _, want := range []string{"FAIL", "A stale read returned", "wrong reply", "contradicts", "events", "reproduce"} {
+	for _, want := range []string{"FAIL", "A stale read returned", "wrong reply", "contradicts", "events", "repeat"} {
 		_, y, _, height := boxOf(tab, fmt.Sprintf("[...document.querySelectorAll('header .badge, header h1, header dt, header .again span')].find(e => e.textContent.includes(%q))", want))
 		if height == 0 || y+height > 900 {
 			t.Errorf("%q must be on the first screen of 900 pixels, but begins at %v and is %v pixels high", want, y, height)
