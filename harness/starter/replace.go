@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"raftlab/internal/compose/folder"
 )
 
 // clientFields are the fields of a section that depend on the choice of a client.
@@ -56,7 +58,7 @@ func (p Proposal) ReplaceClient(path, client string) error {
 	if !changesOnlyClient(string(before), after.String(), added.String()) {
 		return fmt.Errorf("%s has no x-raftlab section with one field per line; write these fields into it:\n%s", path, &added)
 	}
-	return os.WriteFile(path, []byte(after.String()), 0o644) // the file keeps its permissions
+	return folder.ReplaceFile(path, []byte(after.String()))
 }
 
 // fieldsOf splits a compose file. A field of the section comes with its name and all its lines, and any other line without a name.

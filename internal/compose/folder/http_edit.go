@@ -99,11 +99,11 @@ func editHTTP(path string, edit httpEdit) error {
 	if yaml.Unmarshal(text, &edited) != nil || !reflect.DeepEqual(edited, intended) {
 		return unfit
 	}
-	return replaceFile(path, text)
+	return ReplaceFile(path, text)
 }
 
-// replaceFile overwrites a file in place, which keeps its owner and its links. It first makes room, so that a full disk damages nothing.
-func replaceFile(path string, text []byte) error {
+// ReplaceFile overwrites a file in place, which keeps its owner and its links. It first makes room, so that a full disk damages nothing.
+func ReplaceFile(path string, text []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
