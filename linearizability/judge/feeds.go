@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
@@ -68,6 +69,9 @@ func (e *entry) says() string {
 func brief(op *operation) string {
 	short := *op
 	if words := calls.Request(string(op.Kind), op.Value); words != "" {
+		if strings.HasPrefix(words, "if ") { // a transaction, whose words would run into those of the sentence
+			words = "[" + words + "]"
+		}
 		short.Kind, short.Value = linearizability.Kind(words), ""
 	}
 	return short.Name()

@@ -42,7 +42,7 @@ func wrongKeys(told, expected map[string]calls.Item) (wrong []string) {
 		case !isTold:
 			wrong = append(wrong, fmt.Sprintf("lacks %s%s", name, want))
 		case !isExpected:
-			wrong = append(wrong, fmt.Sprintf("has the absent key %s%s", name, got))
+			wrong = append(wrong, fmt.Sprintf("has %s%s, a key that should not exist", name, got))
 		case !fitsItem(got, want):
 			wrong = append(wrong, fmt.Sprintf("has %s%s in place of %s%s", name, got, name, want))
 		}

@@ -126,7 +126,7 @@ func TestEachPlantedFaultOfATreeIsFound(t *testing.T) {
 		"an ignored min_index":     {[]treeOp{first, listed(hasV1, 1).stale("n2").asking(`{"then":[{"do":"list"}],"after":2}`)}, "min_index"},
 		"a node that goes back":    {[]treeOp{first, listed(hasV1, 5), listed(hasV1, 4).stale("n1")}, "went back"},
 		"a refused write":          {[]treeOp{first, failed, listed(`"a":{"value":"v2"}`, 2)}, "which had failed"},
-		"an add that counts twice": {[]treeOp{unknownAdd, listed(`"n":{"value":"10"}`, 9)}, "has the absent key n=10"},
+		"an add that counts twice": {[]treeOp{unknownAdd, listed(`"n":{"value":"10"}`, 9)}, "has n=10, a key that should not exist"},
 		"an ignored condition":     {[]treeOp{first, updated(`{"if":[{"key":"a","absent":true}],"then":[{"do":"delete","key":"a"}]}`, done, 2)}, "in place of"},
 		"a deleted lock":           {[]treeOp{updated(putLock, done, 1), updated(wipe, done, 2), listed("", 2)}, "lacks"},
 		"a wrong number":           {[]treeOp{first, updated(wipe, `{"results":[{"count":0}]}`, 2)}, "in place of"},
