@@ -32,7 +32,8 @@ func (a abilities) check(f fault.Fault, system harness.System) error {
 	return err
 }
 
-// of returns the backend to ask whether a fault is possible. For the user's running raftd, that backend refuses to replace nodes.
+// of returns the backend to ask whether a fault is supported. If the nodes are the user's running raftd, the result refuses every
+// membership change except the fault `add`.
 func (a abilities) of(f fault.Fault) control.Able {
 	if a.keepsMembers && f.Kind != fault.Add {
 		return keepingMembers{a.backend}
@@ -42,6 +43,8 @@ func (a abilities) of(f fault.Fault) control.Able {
 
 // A removed raftd node can return only without its data. So in a running project, the lab changes only members that it has created.
 
+// errKeepsMembers refuses a fault that would remove one of the user's running nodes. A removed raftd node can rejoin only without its data,
+// so in a running project, the lab removes only members that it has added.
 var errKeepsMembers = fmt.Errorf("it would remove one of your nodes, which could only rejoin without its data; "+
 	"use the add fault, or run without --project to test a private copy: %w", harness.ErrUnsupported)
 

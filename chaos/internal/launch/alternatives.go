@@ -87,7 +87,8 @@ func (p *Plan) nodeSettings() (plain []string) {
 	return plain
 }
 
-// drawnSettings returns the groups of settings from which a hunt draws, or says why it cannot use those of x-raftlab.
+// drawnSettings returns the groups of node settings from which a hunt draws, with their secrets masked. If the lab can't pass settings to
+// these nodes, it returns a coverage gap with the reason instead.
 func (p *Plan) drawnSettings() (groups [][]string, gaps []scope.Gap, err error) {
 	f := p.adapter.folder
 	if f == nil {

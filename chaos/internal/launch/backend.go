@@ -13,22 +13,25 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// backend is all that differs between the places where nodes run. A new backend is one file, and one element of `backends`.
+// backend implements everything that depends on where the nodes run. A new backend is one file, and one element of `backends`.
+//
+// Three methods may change the plan: resolve, fits and build. Each implementation that does so names the fields.
 type backend interface {
 	name() string  // in Settings.Backend
 	title() string // of its flags in the help text
-	// owner is empty if the lab creates the nodes. Otherwise it continues the sentence "--image is not possible with".
+	// owner names what manages the nodes, as the end of the error "--image can't be used with ...". It is empty if the lab creates them.
 	owner() string
 
 	register(f *Flags, s *pflag.FlagSet)
 	// accepts lists flags that only some backends accept.
 	accepts() []flagRule
-	// checkFlags returns an error if the flags do not say which nodes the lab tests, and how clients reach them. It reads --nodes.
+	// checkFlags returns an error if the flags do not say which nodes the lab tests, and how clients reach them. It also completes the
+	// settings in f, for example by parsing --nodes.
 	checkFlags(f *Flags) error
 	// restoreFlags is the reverse of checkFlags. It adds to `usual` the values that a command need not name.
 	restoreFlags(f *Flags, usual map[string]string)
 
-	// resolve checks the settings, and returns what says which faults are possible. It starts no node.
+	// resolve checks the settings, and returns a control.Able that says which faults the backend supports. It starts no node.
 	resolve(p *Plan) (control.Able, error)
 	// fits returns an error if the schedule or a setting names a node that will not exist. It may drop events from the draft.
 	fits(p *Plan, d *draft) error
@@ -57,7 +60,7 @@ func BackendNames() []string {
 	return slices.Concat([]string{auto}, creating, adopting)
 }
 
-// findBackend returns docker for auto, which accepts the same flags.
+// findBackend returns the backend with a name. For auto, it returns docker, which accepts the same flags.
 func findBackend(name string) (backend, error) {
 	if name == auto {
 		return dockerBackend{}, nil

@@ -50,8 +50,9 @@ func (s *setup) close() {
 // Build removes what killed runs have left, builds missing programs and images, and creates the run directory. Call `cleanup` after the
 // test. If the client program cannot work, the test calls `broken`, which should end its context.
 //
-// Build writes into the plan which backend `auto` stands for, and the path of a client that it has built. To execute a plan several times,
-// build copies of it.
+// Build changes the plan. It replaces the backend `auto` with the real one, records what it has built, and may update the project, the
+// machines, the schedule, the path of the client and the default of --recovery. To execute a plan several times, copy the Plan value before
+// each Build.
 func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.CancelCauseFunc) (test chaos.Test, cleanup func(), err error) {
 	if err := p.prepareFolder(); err != nil {
 		return test, nil, err
@@ -138,7 +139,8 @@ type probed struct {
 	control.Able
 }
 
-// prepareFolder executes the command `prepare` of the system's folder, and then the checks that had to wait for its files.
+// prepareFolder runs the `prepare` command of x-raftlab if that is still due, and repeats the checks that needed its files. It updates
+// p.project and p.Client, and fits p.Schedule to the project again.
 func (p *Plan) prepareFolder() error {
 	if !p.project.unprepared {
 		return nil

@@ -94,6 +94,8 @@ func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 	usual["system"], usual["nodes"] = "", ""
 }
 
+// resolve returns a compose backend that is only asked which faults it supports. If --project names a running raftd cluster, it also stores
+// the images of its nodes in p.project.running.
 func (composeBackend) resolve(p *Plan) (control.Able, error) {
 	if p.Project != "" && p.adapter.name == raftd.name {
 		p.project.running, _ = runningRaftd(p.Project)
@@ -124,12 +126,12 @@ const adoptTimeout = 5 * time.Minute
 // of a node can take much longer than a restart, so a short --recovery does not shorten ReadyTimeout.
 const ReadyTimeout = 2 * time.Minute
 
-// diskRecovery is the default of --recovery on simulated disks. A node that repairs a log of 64 MB there needs ten seconds and more to
-// start, which is the fault of the lab.
+// diskRecovery is the default of --recovery on simulated disks. They are slow: a node that repairs a log of 64 MB needs ten seconds or more
+// to start, and the system must not be blamed for that.
 const diskRecovery = 20 * time.Second
 
-// build prepares a private copy, or the agents for a running project. Spare services join it only if the schedule adds nodes. Of the plan,
-// it changes only the default of --recovery.
+// build prepares a private copy, or the agents for a running project. Spare services join the copy only if the schedule adds nodes. If the
+// schedule has disk faults and --recovery isn't set, build sets p.Pace.Recovery; it changes nothing else in the plan.
 func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	agent, err := s.agentImage(ctx, labImage())
 	if err != nil {
@@ -204,9 +206,10 @@ func systemOfFiles(text string) (string, error) {
 	return AsPath(strings.Join(c.Files, "+")), nil
 }
 
-// fits returns an error if the compose project is invalid, or lacks a node or service that a flag or the schedule names. Without docker
-// compose or Docker, it checks only the copy of an application, and leaves it to the run to report the missing tool. For an application
-// with simulated disks, it also updates the plan's list of possible faults.
+// fits returns an error if the compose project is invalid, or lacks a node or service that a flag or the schedule names. It stores the
+// services and the planned copy in p.project, and updates p.able for an application with simulated disks.
+//
+// Without docker compose or Docker, it checks only the copy of an application, and leaves it to the run to report the missing tool.
 func (b composeBackend) fits(p *Plan, d *draft) error {
 	isListed, err := p.project.listServices(d)
 	if err != nil || !isListed {
@@ -237,7 +240,8 @@ func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 	return "", nil
 }
 
-// OrdinaryCopy returns an error unless the ordinary builds of a run in virtual time can start.
+// OrdinaryCopy checks that a run in virtual time can be repeated in real time, with the settings of [Settings.Ordinary]. For a compose
+// project, that needs Docker and the Dockerfile of each service that is built.
 func (p *Plan) OrdinaryCopy(ctx context.Context) error {
 	ordinary, err := p.Ordinary()
 	if err != nil || ordinary.Compose == "" {

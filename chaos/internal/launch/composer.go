@@ -77,7 +77,8 @@ func (c *composer) fromScenario() (*draft, error) {
 	return d, nil
 }
 
-// forScenarios describes the system, so that a single run has the faults that a hunt would choose.
+// forScenarios describes the cluster to package scenarios: which faults it supports and claims to tolerate. A single run thus gets the same
+// faults that a hunt would choose.
 func (c *composer) forScenarios() scenarios.Cluster {
 	has := func(kind fault.Kind) bool {
 		return !slices.Contains(c.notPromised.OfCluster(), string(kind)) && c.able.check(fault.Fault{Kind: kind}, c.system) == nil
@@ -117,7 +118,7 @@ func (c *composer) fromFaults() (_ *draft, err error) {
 	return d, nil
 }
 
-// applicationSchedule is the scenario default of an application.
+// applicationSchedule returns the default scenario of an application: two crashes and two pauses in turn, each on one container.
 func applicationSchedule(seed uint64) schedule.Schedule {
 	s := schedule.Schedule{Seed: seed}
 	for _, kind := range []fault.Kind{fault.Crash, fault.Pause, fault.Crash, fault.Pause} {

@@ -190,7 +190,8 @@ func (c describedClient) DoAt(ctx context.Context, endpoint string, op lineariza
 	return c.store.DoAt(ctx, endpoint, op, timeout)
 }
 
-// withDescription is `around` for a system that has the field http.
+// withDescription wraps a system so that its operations are the requests in the http or grpc field of x-raftlab. If those include no status
+// request, the lab infers the leader.
 func (c clients) withDescription(system harness.System) (harness.System, error) {
 	store, _ := harness.Capability[*httpkv.System](system)
 	client := describedClient{System: system, store: store}

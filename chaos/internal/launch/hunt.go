@@ -27,9 +27,11 @@ import (
 // containerRestart is a first guess of swarm.Space.Restart. A hunt then measures it.
 const containerRestart = 2 * time.Second
 
-// Space returns the set of runs from which a hunt draws: the cluster sizes, workloads and faults that fit this plan. `calm` is the result
-// of a run without faults. If it is nil, the space assumes three nodes and a known leader, unless the plan says otherwise. `only` is the
-// value of --faults.
+// Space returns the set of runs from which a hunt draws: the cluster sizes, workloads and faults that fit this plan. `only` is the value of
+// --faults. `calm` is the result of a run without faults; if it is nil, the space assumes three nodes and a known leader, unless the plan
+// says otherwise.
+//
+// Given `calm`, Space loads the images of a plan in virtual time, which changes the plan; see takeImages.
 func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	if calm != nil && len(p.virtual.imaged) > 0 { // only the images show which services have volumes
 		if err := p.learnImages(); err != nil {

@@ -11,7 +11,7 @@ import (
 	"raftlab/internal/host/ownsource"
 )
 
-// NodeImage stands for the image of the lab's own raftd and agent: see docker.RaftdImage.
+// NodeImage is the placeholder name of the image with the lab's own raftd and agent, which a run builds on demand; see docker.RaftdImage.
 const NodeImage = raftkv.DefaultImage
 
 // raftdImage builds the image with the raftd of the clone around dir, and names this build for the header.

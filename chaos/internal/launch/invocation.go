@@ -84,7 +84,8 @@ func (in Invocation) flags(standard map[string]string) *Flags {
 	return run
 }
 
-// unusualFlags returns the flags that a command needs beside the schedule to repeat the run.
+// unusualFlags returns the flags whose values differ from their defaults, and which a command therefore needs to repeat the run. It leaves
+// out those that select the schedule, the output directory or the number of runs.
 func (in Invocation) unusualFlags() (flags []*pflag.Flag) {
 	load := in.standardLoad(in.schedule)
 	standard := map[string]string{ // the defaults that depend on the scenario, the backend or the system

@@ -76,6 +76,8 @@ func (kubernetesBackend) restoreFlags(f *Flags, usual map[string]string) {
 	}
 }
 
+// resolve returns the backend for the selected pods. It also sets p.opener.lacksLab, which asks Kubernetes on its first call whether raftd
+// runs without --lab.
 func (kubernetesBackend) resolve(p *Plan) (control.Able, error) {
 	options := p.podOptions()
 	p.opener.lacksLab = sync.OnceValue(func() bool { return !kubernetes.New(options).HasArgument("--lab") })

@@ -5,11 +5,23 @@
 //	defer cleanup()
 //	result, err := plan.Run(ctx, test)
 //
-// [Resolve] finds the mistakes of the user and makes the schedule. It writes nothing and starts nothing, so a dry run ends there.
-// [Plan.Build] has all effects. Errors that wrap control.ErrOption are mistakes of the user.
+// [Resolve] validates the request and makes the schedule. It writes nothing and starts no node, so a dry run needs no Build. [Plan.Build]
+// has all side effects. Errors that wrap control.ErrOption are usage errors.
 //
-// A "folder" is a compose project that --system names, with its section x-raftlab. The fields of that section are the defaults of
-// the flags with the same names. A folder with a client is a cluster, and one without is an application.
+// # Terms
+//
+//   - A folder is a compose project that --system names, with its section x-raftlab. The fields of that section are the defaults of the
+//     flags with the same names. A folder with a client is a cluster, and one without is an application.
+//   - A copy is a private instance of the user's compose project, which the lab starts for one run. With --project, the lab tests the
+//     user's running containers instead.
+//   - Spares are services in the spare profile of a cluster's compose file. They're the nodes that a membership fault can add.
+//   - An adapter describes a system that --system can select: its client, and the binary or image of its nodes.
+//   - A system is described if the field http or grpc of x-raftlab lists its requests, so that it needs no client program.
+//   - A draft is a schedule that hasn't yet been fitted to the nodes that will exist.
+//   - A variable named `able` answers which faults a backend supports; see control.Able.
+//   - A machine is a simulated host in virtual time. It runs a Go program, or the image of a service.
+//
+// # Parts and their state
 //
 // A [Plan] consists of parts. Each is a type with its own fields, in the files that begin with its name, and none knows the Plan:
 //
@@ -27,10 +39,11 @@
 //	sources       the files to send with a finding
 //
 // Only a Request, a userProject, virtualNodes, alternatives and a draft change after they are made, through methods with a pointer
-// receiver. The Plan's own fields change during Resolve (plan.go, schedule.go) and during Build (build.go, and the backends). The parts
-// copy their settings in Resolve, so to change a setting, change the Request and resolve it again.
+// receiver. The Plan's own fields change during Resolve (plan.go, schedule.go) and during Build (build.go, virtual_images.go). In both
+// phases, a backend may change them too, and each of its methods says what it sets. The parts copy their settings in Resolve, so to change
+// a setting, change the Request and resolve it again.
 //
-// A backend has all that differs between the places where nodes run. Each has one file, and combines the parts for its place.
+// A backend implements everything that depends on where the nodes run. Each has one file, and combines the parts that it needs.
 //
 // Settings are written to files, so they have stars in place of secrets (secrets.go).
 //
@@ -132,7 +145,8 @@ func Resolve(r Request) (_ *Plan, err error) {
 	return p, nil
 }
 
-// findSystem finds the adapter and the project of --system, and checks the settings that depend on them.
+// findSystem looks up --system, and checks the settings that depend on it. It sets the plan's adapter, project, alternatives, notPromised
+// and folderClient. It also normalizes System and Client, and restores the secrets in the settings.
 func (p *Plan) findSystem() (err error) {
 	if p.System != "" {
 		if p.adapter, err = findAdapter(p.System); err != nil {
@@ -187,7 +201,8 @@ func (p *Plan) findPrograms() error {
 	return err
 }
 
-// resolveBackend chooses the backend, and asks it which faults are possible.
+// resolveBackend chooses the backend, and lets it check the settings. It sets p.Backend, p.backend, p.noDocker and p.able; the backend's
+// resolve method may set more.
 func (p *Plan) resolveBackend() (err error) {
 	p.Backend = cmp.Or(p.Backend, auto)
 	if p.backend, err = findBackend(p.Backend); err != nil {
@@ -213,7 +228,7 @@ func (p *Plan) resolveBackend() (err error) {
 	return p.opener.checkCommands(p.Client != "")
 }
 
-// checkClients returns an error if the clients cannot execute the workload.
+// checkClients returns an error if the clients cannot execute the workload. It also sets p.emulated.
 func (p *Plan) checkClients() error {
 	if p.Application() {
 		return nil
@@ -248,7 +263,7 @@ func (p *Plan) WithSeed(seed string) (*Plan, error) {
 // Adopted reports whether the nodes belong to the user, as in a compose project. Otherwise, the lab creates the nodes.
 func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
 
-// Application reports whether the plan tests the services of a folder, and no cluster with a client.
+// Application reports whether the plan tests an application, that is, a folder without a client.
 func (p *Plan) Application() bool { return p.adapter.isApplication() }
 
 // Folder returns the folder that --system names, or nil.

@@ -120,8 +120,8 @@ func (pr userProject) scalings() map[string]containers.Scaling {
 	return source.Scalings(project)
 }
 
-// listServices plans the copy of an application, and sets pr.services to the services that will run. It reports whether compose
-// could list them.
+// listServices sets pr.services to the services that will run, and reports whether compose could list them. For an application, it also
+// sets pr.copied, and refuses a fault on a service that the copy leaves out.
 func (pr *userProject) listServices(d *draft) (isListed bool, err error) {
 	if pr.services == nil {
 		options := pr.options()

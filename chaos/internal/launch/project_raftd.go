@@ -208,8 +208,8 @@ func runningRaftd(project string) (images, projects []string) {
 	return all[project], slices.Sorted(maps.Keys(all))
 }
 
-// fitRunning redirects membership faults from the user's nodes to new members, and says so. If the user has named the node,
-// the fault stays, and is refused.
+// fitRunning protects the nodes of a running raftd project. In the draft, it replaces each fault that would remove one of them with the
+// fault `add`, and notes this in d.unsupported. A fault whose target the user has named stays, and is refused later.
 func (pr userProject) fitRunning(d *draft) error {
 	if len(pr.running) == 0 {
 		return nil

@@ -66,7 +66,8 @@ func (pr userProject) unreadSections() (files []string) {
 	return files
 }
 
-// addSettings lets the options name one more compose file in dir, with the settings of the schedule that errors call `origin`.
+// addSettings writes a compose override file with the node settings to dir, and adds it to the options. `origin` names the schedule in
+// errors.
 func (pr userProject) addSettings(o *compose.Options, settings []string, origin, dir string) error {
 	if len(settings) == 0 {
 		return nil

@@ -35,7 +35,7 @@ func sparesIn(f *folder.Folder, project *types.Project) (s spares) {
 	return s
 }
 
-// spares returns those of a cluster in a private copy. Any other project has none.
+// spares returns the spare services of the project. Only a cluster in a private copy has any.
 func (pr userProject) spares() spares {
 	f := pr.folder
 	if f == nil || f.Application() || pr.Project != "" {
@@ -63,7 +63,7 @@ func (s spares) asNodes(settings ProjectSettings) ProjectSettings {
 	return settings
 }
 
-// fitSpares leaves out the faults for which no spare node remains, and names them.
+// fitSpares drops the events of the draft that need more spare nodes than remain, and lists them in d.unsupported.
 func (pr userProject) fitSpares(d *draft) {
 	if swarm.NewNodes(d.Events...) == 0 {
 		return

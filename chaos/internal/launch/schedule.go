@@ -64,7 +64,7 @@ func (p *Plan) makeSchedule(seed uint64) error {
 	return nil
 }
 
-// adopt lets the backend fit the draft to its nodes, and makes it the schedule of the plan.
+// adopt lets the backend fit the draft to its nodes, and stores the result in p.Schedule, p.Unsupported and p.project.events.
 func (p *Plan) adopt(d *draft) error {
 	p.project.events = d.Events
 	err := p.backend.fits(p, d)

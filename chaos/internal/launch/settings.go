@@ -132,7 +132,7 @@ type Request struct {
 	Out string // directory in which the run directory is made
 	// Reused is true if the settings also serve other schedules. They may then name an old build that this schedule does not need.
 	Reused bool
-	// PorcupineSteps is that of linearizability.Options.
+	// PorcupineSteps is passed to the checker as linearizability.Options.PorcupineSteps.
 	PorcupineSteps int64
 
 	// Texts has the values of the flags in which Settings have stars for a secret. No file gets them.

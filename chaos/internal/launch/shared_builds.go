@@ -48,6 +48,7 @@ func buildOnce(own, name string, build func(path string) error) (string, error) 
 // project.
 const preparedMark = "prepared"
 
+// prepared reports whether an earlier run of this hunt has already executed the `prepare` command and built the images.
 func prepared() bool {
 	dir := os.Getenv(BuiltVariable)
 	_, err := os.Stat(filepath.Join(dir, preparedMark))

@@ -18,7 +18,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file describes a plan to its user, and changes nothing.
+// This file describes a plan to its user. Only Copy changes the plan, by caching its result.
 
 // Title returns the header of a run. After Build, it also names the tested build.
 func (p *Plan) Title() string {
@@ -186,8 +186,9 @@ func (c CopyPlan) Lines() (lines []string) {
 	return lines
 }
 
-// Copy returns what each run of the plan copies. It starts nothing, and needs no Docker. Resolve has already refused what a run would
-// refuse. For a cluster, it names only folders. It is empty if the project cannot be read before its command `prepare` has run.
+// Copy describes the private copy that each run of the plan starts. It starts nothing, needs no Docker, and caches its result in p.project.
+// For a cluster, the description has only the copied directories. It is empty if the project cannot be read before its `prepare` command
+// has run.
 func (p *Plan) Copy(ctx context.Context) (CopyPlan, error) {
 	if err := p.project.planContainers(ctx); err != nil || p.project.copied == nil {
 		return CopyPlan{}, err

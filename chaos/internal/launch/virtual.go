@@ -53,7 +53,8 @@ func (virtualBackend) accepts() []flagRule {
 	}
 }
 
-// forBackend removes the values of a folder that are for another backend, so that one folder serves containers and virtual time.
+// forBackend deletes from `values` the fields of x-raftlab that don't apply to the selected backend, so that one folder works both in
+// containers and in virtual time.
 func (f Flags) forBackend(values map[string]string) {
 	virtualByField := !f.given("backend") && values["backend"] == (virtualBackend{}).name()
 	if f.Virtual() || f.given("go") || virtualByField {
@@ -97,6 +98,8 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 	usual["nodes"] = ""
 }
 
+// resolve checks the flags for virtual time, and sets p.virtual. For a folder, it reads the machines from the compose file, and stores the
+// services and the planned copy in p.project. If no program runs under the supervisor, it also marks the `prepare` command as done.
 func (virtualBackend) resolve(p *Plan) (_ control.Able, err error) {
 	p.virtual = virtualNodes{packages: p.Go, hasDate: p.Date != "", hasForeignClient: p.Client != "" && p.GoClient == ""}
 	p.virtual.lab = &machine.Setup{StopAt: p.StopAt, Application: p.Application()}
@@ -176,6 +179,8 @@ func (b virtualBackend) fits(p *Plan, d *draft) error {
 	return d.fitNodes(p.NodeNames(), beside...)
 }
 
+// build gets the images and compiles the Go programs. It replaces p.virtual.lab with a new setup for this run. If there are images, it also
+// updates p.virtual, p.project and p.able from them; see takeImages.
 func (b virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	own := *p.virtual.lab // each run has its own trace
 	own.Machines = slices.Clone(own.Machines)

@@ -18,7 +18,8 @@ import (
 
 // This file gets the images of the services that run in virtual time without Go source, and gives them disks.
 
-// takeImages gives the machines of the plan their images. Only these show which services have volumes, and so which faults are possible.
+// takeImages gets the images that the machines need, and returns them by service. Only an image shows all volumes of its service, and so
+// which disk faults are possible. takeImages therefore updates p.virtual, p.project and p.able.
 func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.Image, error) {
 	if len(p.virtual.imaged) == 0 {
 		return nil, nil
@@ -64,7 +65,8 @@ func (v *virtualNodes) loadImages(ctx context.Context, pr *userProject, temp str
 	return all, v.read(pr, all)
 }
 
-// learnImages loads the images for a plan that won't be built, so that a hunt knows which disk faults are possible.
+// learnImages calls takeImages for a plan that won't be built, so that a hunt knows which disk faults are possible. It changes the plan in
+// the same way.
 func (p *Plan) learnImages() error {
 	temp, err := scratch.Make()
 	if err != nil {

@@ -28,7 +28,8 @@ type virtualNodes struct {
 	fromContexts []string // see machines.Result
 }
 
-// read sets the machines from the project. The error lists all obstacles.
+// read sets the machines from the project, and stores the services and the planned copy in pr. The error lists every reason why virtual
+// time can't run the project.
 func (v *virtualNodes) read(pr *userProject, built map[string]images.Image) error {
 	result, err := readMachines(pr.folder, pr.ProjectSettings, v.packages, built)
 	if err = cmp.Or(err, obstaclesOf(result)); err != nil {

@@ -22,7 +22,8 @@ import (
 	"raftlab/internal/virtual/machine"
 )
 
-// Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
+// Run executes the test that Build has returned. In virtual time, it records the run inside a bubble, where goroutines see the virtual
+// clock, and checks the record afterwards in real time.
 func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	if !p.Virtual() {
 		test.Limits = p.project.ignoredFields()

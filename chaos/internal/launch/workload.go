@@ -12,7 +12,8 @@ import (
 	"raftlab/linearizability/judge"
 )
 
-// namedWorkloads run only if the user names them. The functions of counter have the names of those of a set, and trees is only for raftd.
+// namedWorkloads lists the workloads that run only if the user names them. The operations of counter have the same names as those of a set,
+// so a client's list of operations can't select it, and trees is only for raftd.
 var namedWorkloads = []string{"counter", "trees"}
 
 // WorkloadNames returns the values of --workload.
@@ -50,8 +51,9 @@ func (r *Request) findWorkload(saved schedule.Schedule, askedModel string) (work
 	return w, nil
 }
 
-// withModel gives the workload the first model of --model that fits it. Unless the user has chosen the workload, the first model does.
-// Errors call the model `source`, and isSaved means that a schedule file names the workload.
+// withModel returns the workload with the checker of the first model in --model that fits it. If none fits and the user hasn't chosen a
+// workload, it switches r.Workload to that of the first model. `source` names the model's origin in errors, and isSaved means that a
+// schedule file names the workload.
 func (r *Request) withModel(w workload.Workload, source string, isSaved bool) (_ workload.Workload, err error) {
 	names := strings.FieldsFunc(r.Model, func(r rune) bool { return r == ',' || r == ' ' })
 	if len(names) == 0 && r.PorcupineSteps > 0 {

@@ -143,7 +143,7 @@ func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (_ []s
 	return nil, nil
 }
 
-// watchExits restarts nothing, because only their restart policies may start the services again.
+// watchExits does nothing, because only their restart policies may restart the services of an application.
 func (*services) watchExits(context.Context) {}
 
 // advise passes a hint of the watch on to the user, and to the hunt.

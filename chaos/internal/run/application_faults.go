@@ -39,7 +39,7 @@ func (p *services) Strike(t *inject.Scheduled) {
 	}
 }
 
-// Outlast keeps no fault, because an application need not serve anybody during one.
+// Outlast returns at once. A fault in an application is never extended, because an application need not serve requests during one.
 func (*services) Outlast(context.Context, *inject.Scheduled) {}
 
 // Recover waits until the services are back at their baseline, and prints the outcome.

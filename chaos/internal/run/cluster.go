@@ -31,7 +31,8 @@ import (
 )
 
 // equalNodes is the subject of a run that tests a cluster, whose clients record a history. It calls the other parts in the right order.
-// For the waits around each fault, see takeover.
+// Its only state is `healthy`. It also fits the test's schedule to the cluster in start, and fills in the record in settle. For the waits
+// around each fault, see takeover.
 type equalNodes struct {
 	test     *Test
 	observer *live.Observer
@@ -47,7 +48,7 @@ type equalNodes struct {
 	healthy []string // the services beside the cluster that passed a health check before the faults
 }
 
-// start waits until every node is ready.
+// start fits the schedule to the cluster, waits until every node is ready, and prepares the workload. It returns the version of each node.
 func (c *equalNodes) start(ctx context.Context, system *startingSystem) (map[string]string, error) {
 	o := c.observer
 	if err := c.test.fitSchedule(o); err != nil {
@@ -127,8 +128,9 @@ func (c *equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (unj
 	return c.gate.AwaitFormed(ctx), c.checkMembership(ctx)
 }
 
-// checkMembership refuses an adapter in Go that cannot show the membership changes that the schedule plans. The command raftlab is spared
-// this: its adapters are the lab's own, or have the commands of a project, about which a hunt learns in its first runs.
+// checkMembership returns an error if the schedule changes the membership, and a user's Go adapter fails the check of its membership
+// commands. Runs of the raftlab command skip this: their adapters are the lab's own, or use a project's commands, which a hunt tries in its
+// first runs.
 func (c *equalNodes) checkMembership(ctx context.Context) error {
 	system := c.observer.System
 	ofCommand := len(c.test.About.Argv) > 0
@@ -198,5 +200,5 @@ func (c *equalNodes) survivors(ctx context.Context) *record.Healed {
 	return &record.Healed{Nodes: nodes, Problems: c.problems.Unhealed}
 }
 
-// stop has nothing to add, because the history and the monitor have it all.
+// stop returns nil, because a cluster has no application record. The history and the monitor already have all its results.
 func (*equalNodes) stop(context.Context) *application.Record { return nil }

@@ -6,6 +6,15 @@
 // read the healed system, tear it down. Before it, options.go fills in the defaults and refuses a test that can't work. After it, judge.go
 // gets the verdict and writes the report.
 //
+// # Terms
+//
+//   - A bound is a time limit that a check enforces. The lab's patience is how long it waits itself, and is never shorter.
+//   - A function is a type of client operation, such as get or cas.
+//   - A last look is one step of the work on the healed cluster, such as the final reads. It is cut short once a FAIL is certain.
+//   - A copy is a private instance of the user's compose project. A control is a copy without faults, which shows whether a weak sign, such
+//     as an error in a log, appears anyway (control.go).
+//   - A cluster is exact (control.Exact) if it runs in virtual time.
+//
 // # The parts
 //
 // A run has no shared state. Each part below owns one piece, and only its methods change that piece. assemble.go creates the parts, and

@@ -38,7 +38,8 @@ func measureFirstElection(o *live.Observer) {
 	}
 }
 
-// keepFailover keeps the length of a plain failover during a fault, if it is the first.
+// keepFailover stores the duration of a plain failover in the pace, if it is the first one measured. It ignores a slow one that may have
+// waited for a node to start.
 func (c *takeover) keepFailover(f fault.Record, took time.Duration) {
 	if took > pace.UsualElection && c.mayAwaitSlowStart(f) {
 		return

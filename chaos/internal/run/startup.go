@@ -79,8 +79,8 @@ func (s *startup) startBackend(ctx context.Context, system *startingSystem) (err
 	return t.supported(func(f fault.Fault) error { return f.Supports(o.Cluster, o.System) })
 }
 
-// fitSchedule leaves out the faults that need more nodes than the cluster has. It returns an error if the schedule names a target that is
-// not there.
+// fitSchedule removes from t.Schedule the faults that need more nodes than the cluster has. It returns an error if the schedule names a
+// target that doesn't exist.
 func (t *Test) fitSchedule(o *live.Observer) error {
 	nodes := o.Nodes()
 	services := control.Services(o.Cluster)

@@ -14,7 +14,7 @@ import (
 	"raftlab/internal/backend/containers"
 )
 
-// This file sends the lab's own requests to a published port. It has no state.
+// This file sends the lab's own requests to a published port. It has no state. Despite its name, it is unrelated to the asks of asks.go.
 
 // scheme is the protocol in which the lab asks a port.
 type scheme string
@@ -47,8 +47,8 @@ func dialerOf(inside containers.Containers) dialer {
 	return new(net.Dialer).DialContext
 }
 
-// constant replaces random numbers, so that a seed repeats the bytes of a handshake. crypto/ecdh uses it only with the setting
-// cryptocustomrand=1, which the command raftlab has, and then skips a byte now and then.
+// constant is a source of randomness that always returns the same bytes, so that a seed reproduces a TLS handshake. crypto/ecdh uses it
+// only with the setting cryptocustomrand=1, which the command raftlab has, and then skips a byte now and then.
 type constant struct{}
 
 func (constant) Read(p []byte) (int, error) {

@@ -42,7 +42,8 @@ func (c *container) sharesName(e exchange, since time.Time) bool {
 	return false
 }
 
-// extendedAsks corrects the asks of a container by what it has done in this run without faults.
+// extendedAsks returns the known asks, updated from this run's time without faults. It drops those that have ceased, and lengthens the
+// period of those that came less often.
 func (c *container) extendedAsks(known []application.Ask, tapped bool, now time.Time) (asks []application.Ask) {
 	for _, ask := range known {
 		asked := c.askedInThisCopy(ask)
@@ -57,7 +58,7 @@ func (c *container) extendedAsks(known []application.Ask, tapped bool, now time.
 	return asks
 }
 
-// tolerateUnsent ends the wait for the asks of the baseline that a container has never sent in this copy, even before the first fault.
+// tolerateUnsent marks each ask of the baseline that this container hasn't sent before the first fault, so that no recovery waits for it.
 func (c *container) tolerateUnsent() {
 	for _, ask := range c.usual.Asks {
 		request := c.request(ask)

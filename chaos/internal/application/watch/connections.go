@@ -54,10 +54,11 @@ type usage struct {
 	after  time.Time // the latest use was between this poll and `last`
 }
 
-// since reports whether there was a use after a time, and not only in the first moments, when old answers may still arrive.
+// since reports whether the link was used after t. The use must come at least `steady` after t, because replies to old requests may still
+// arrive until then.
 func (u usage) since(t time.Time) bool { return !u.after.Before(t) && u.last.Sub(t) >= steady }
 
-// usage returns the uses that count for a habit.
+// usage returns the uses that count for a habit: only the traffic on long-lived connections if the habit is Standing, and otherwise all.
 func (l *link) usage(habit application.Habit) usage {
 	if habit.Standing {
 		return l.standing
@@ -153,9 +154,10 @@ func (u *usage) note(t *timeline, after, now time.Time) {
 // silenceMax returns the longest pause that is normal for something with this period.
 func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
 
-// checkConnections says whether the container has again used each connection that it uses regularly without faults. One that only the load
-// uses is rightly idle while the load is paused, or fails before it gets there; the load has a check of its own. A link that another replica
-// may have taken over is only reported as a suspicion, and is then tolerated.
+// checkConnections reports whether the container has resumed each connection that it uses regularly without faults. If another replica may
+// have taken a link over, it adds a suspicion and marks the link as tolerated, instead of returning a trouble.
+//
+// A connection that only the load uses is expected to be idle while the load is paused or failing; the load has a check of its own.
 func (c *container) checkConnections(m moment, report *findings) (found condition) {
 	for _, habit := range c.usual.Habits {
 		l := c.linkOf(habit)
@@ -243,8 +245,8 @@ func (f fleet) takenOver(c *container, habit application.Habit, since time.Time,
 	return false
 }
 
-// lostClients returns the services that have stopped calling a container whose own traffic has ceased, because they may be the cause: see
-// application.Trouble. A subscription or a blocking read depends on no caller.
+// lostClients returns the services that have stopped calling a container whose own traffic has ceased. They may be the real cause of its
+// trouble; see application.Trouble. The result is empty for a subscription or a blocking read, which depends on no caller.
 func (f fleet) lostClients(c *container, t application.Trouble) (services []string) {
 	isSilent := t.Sign != nil && (t.Symptom == application.Disconnected || t.Symptom == application.Stalls)
 	if !isSilent {

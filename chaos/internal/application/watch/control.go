@@ -12,7 +12,7 @@ import (
 // This file runs the control of a hunt: a copy that gets no faults, and shows what the project does by its age alone. It sets the workload's
 // pace and the timeline's `resting`, and restarts the measurement of the links under the load.
 
-// Age returns what the copy has been through.
+// Age returns how long the copy has run, how long it has had a load, and how many requests it has received.
 func (w *Watch) Age() application.Age {
 	w.lock()
 	defer w.unlock()

@@ -98,8 +98,8 @@ func (d *damages) setCheckpoint() {
 	d.checkedAt = time.Now()
 }
 
-// lastDoneID returns the last request that the latest faults cannot have hit. No check comes before the first fault, so there it is the
-// last one that has had the usual time for its work.
+// lastDoneID returns the id of the last request that the latest faults cannot have hit. That is the last one before the checkpoint. Before
+// the first recovery, it's the last one that had the usual time to finish its work before the first fault.
 func (d *damages) lastDoneID() (id int64) {
 	if !d.checkedAt.IsZero() {
 		return d.checkedID

@@ -52,7 +52,8 @@ func (wl *workload) wantsRequest() bool {
 	return idle >= pause
 }
 
-// calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.
+// calmPause returns the pause between two requests that no verdict waits for. It is longer for slow requests, so that a heavy load doesn't
+// saturate the host.
 func (wl *workload) calmPause() time.Duration {
 	var took time.Duration
 	for _, request := range wl.fleet.baseline.Steps.Requests {
@@ -71,7 +72,7 @@ func (wl *workload) buildsBacklog() bool {
 	return !wl.fleet.any(serves) && !slices.ContainsFunc(wl.loads, fails)
 }
 
-// lacksSuccesses reports whether a load has succeeded since the heal, and needs more executions than those that run.
+// lacksSuccesses reports whether a load has begun to succeed since the heal, but needs more successes than its running requests can supply.
 func (wl *workload) lacksSuccesses(l *load) bool {
 	row := countSince(l.successes, wl.timeline.healed)
 	return row > 0 && row+len(l.running) < l.needed

@@ -49,16 +49,27 @@
 //
 // # Terms
 //
+//   - A sign is one thing that the lab observes of a container, such as its health check, its log or its connections.
 //   - A symptom is the way in which a container doesn't work at one poll. A trouble is a symptom that has outlasted its deadline, and fails
 //     the run. A suspicion is something that a correct application may show too; it changes no verdict.
-//   - A habit is a connection in the baseline, and an ask is a request that a container repeats by itself, such as a poll for jobs.
-//   - A copy is one instance of the project. The control is a hunt's copy without faults. A weak sign is a trouble that counts only if the
-//     control doesn't show it at the same age.
-//   - A job is a container that exits by itself before the first fault, such as a migration. A twin is an extra container with the image of a
-//     service, in which commands run. An outside service is a stand-in for a third party, and isn't checked.
-//   - A group is the faults between two recoveries. A wait is quiet while the load is paused.
-//   - A step is one message of a request, or of the background traffic. A strike is a fault at a step, a trial is one execution of a strike,
-//     and a sweep tries one fault at all steps of a request. The listener decodes these messages.
+//   - A link is all connections from a container to one port of a service. A habit is a link in the baseline, with how often it is used.
+//     After a heal, each habit that is used regularly must be used again.
+//   - An ask is a request that a container repeats by itself, such as a heartbeat. An ask for work polls or waits for jobs, and must resume
+//     after a heal.
+//   - A copy is one private instance of the compose project. Its age is how long it has run, how long it has had a load, and how many
+//     requests it has received.
+//   - The control is a copy that a hunt runs without faults, like the control group of an experiment.
+//   - A weak sign is a trouble that age alone could cause, such as a connection that falls silent. It counts only if the control doesn't
+//     show it at the same age.
+//   - A difference is a request whose writes differ from the baseline. It is sure if the messages prove lost or doubled work.
+//   - Damage is wrong data that is confined to the requests that a fault has hit. It fails a check, but the run goes on if fresh requests,
+//     sent after the recovery, are right.
+//   - A job is a container that exits by itself before the first fault, such as a migration. A twin is an extra container with the image of
+//     a service, in which commands run. An outside service is a mock of a third party, and isn't checked.
+//   - A group is the faults between two recoveries. A wait is the time in which the lab expects a recovery; it is quiet while the load is
+//     paused. Overtime is further watching after a failure, which tells a slow recovery from none.
+//   - A step is one message of a request, or of the background traffic. A strike is a fault at a step, a trial is one execution of a
+//     strike, and a sweep tries one fault at all steps of a request. The listener decodes these messages.
 //   - A calm load, as in a hunt, saves CPU time: requests and checks run on demand, when a verdict waits for them.
 //
 // # The start

@@ -33,7 +33,7 @@ func (f fleet) running() []*container {
 // any reports whether a running container meets a condition.
 func (f fleet) any(meets func(*container) bool) bool { return slices.ContainsFunc(f.running(), meets) }
 
-// names returns those of the containers that meet a condition, also if they are jobs.
+// names returns the names of the containers that meet a condition, including jobs.
 func (f fleet) names(meets func(*container) bool) (names []string) {
 	for _, c := range sets.Filter(f.containers, meets) {
 		names = append(names, c.name)
@@ -98,7 +98,7 @@ func (f fleet) links() (all []application.Link) {
 	return slices.Compact(all)
 }
 
-// allLinks also has the links from the load to the services that it calls.
+// allLinks returns the links between the services, and those from the load to the services that it calls.
 func (f fleet) allLinks() []application.Link { return slices.Concat(f.links(), f.baseline.LoadLinks()) }
 
 // isServer reports whether another service connects to the container.

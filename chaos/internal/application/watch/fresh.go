@@ -13,8 +13,9 @@ import (
 // This file lets a run go on after a fault has damaged some requests, if fresh ones are right; damage.go has the rules. It moves such
 // failures from the invariants and the recovery into the damages, or else ends the run in the findings.
 
-// passDamage ends a recovery. If nothing is wrong but requests that the faults have hit, it tries fresh ones. If these are right, it clears
-// the checks, so that the run goes on.
+// passDamage is the last step of a recovery, and decides whether the run can continue despite wrong data. If only requests that the faults
+// have hit are wrong, it sends fresh ones. If those are right, it records the failures as damage, and clears them from the invariants and
+// from the returned recovery.
 func (rc *recoverer) passDamage(ctx context.Context, r recovery) (_ recovery, decided bool) {
 	rc.lock()
 	isMore := func(t trouble) bool { return t.Scope != application.HitRequests }
@@ -49,7 +50,7 @@ func (rc *recoverer) passDamage(ctx context.Context, r recovery) (_ recovery, de
 	return r, true
 }
 
-// beyondDamage returns the recovery with troubles that end the run, because none counts as damage any more.
+// beyondDamage clears the scope HitRequests from the recovery's troubles, in place, so that they end the run instead of counting as damage.
 func (r recovery) beyondDamage() recovery {
 	for n, t := range r.troubles {
 		if t.Scope == application.HitRequests {
@@ -112,7 +113,8 @@ func (rc *recoverer) keepDamage(r recovery, from time.Time) {
 	}
 }
 
-// closeDamage begins the end of a run. What fresh requests haven't shown to be only damage is a violation.
+// closeDamage turns each invariant that still waits for fresh requests into a violation. Settle calls it, because no fresh request can
+// follow at the end of a run.
 func (rc *recoverer) closeDamage() {
 	rc.damages.closed = true
 	for _, i := range sets.Filter(rc.invariants.all, (*invariant).isDamaged) {

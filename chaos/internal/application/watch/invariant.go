@@ -105,7 +105,7 @@ func (i *invariant) violate(found result, at time.Time, known *damages, hadFault
 	i.Faultless = !hadFault || (i.Eventually && slices.Equal(sortedLines(found.output), sortedLines(i.before)))
 }
 
-// ignoreFrom lets no output count after the fault `twice` with this number.
+// ignoreFrom makes the invariant ignore all further output, because the fault `twice` with this number explains it.
 func (i *invariant) ignoreFrom(number int, at time.Time) {
 	i.IgnoredFrom = number
 	i.held = at
@@ -113,7 +113,8 @@ func (i *invariant) ignoreFrom(number int, at time.Time) {
 	i.Changing = false
 }
 
-// isDamaged reports whether an invariant has found requests wrong that a fault has hit, and fresh requests have yet to show the rest.
+// isDamaged reports whether the invariant has failed only for requests that a fault has hit, and fresh requests haven't yet shown whether
+// later ones are right.
 func (i *invariant) isDamaged() bool { return i.Scope == application.UnknownRequests }
 
 // isViolated reports whether it has ended the run.

@@ -55,7 +55,8 @@ func (m moment) weakTrouble(symptom application.Symptom, detail string, since ti
 	return t
 }
 
-// weakDeadline is the deadline for connections and logs. A client that backs off exponentially may wait as long again as the fault has lasted.
+// weakDeadline returns the deadline for weak signs, such as connections and logs: that of the wait, plus the length of the faults. A client
+// that backs off exponentially may need that long for its next attempt.
 func (m moment) weakDeadline() time.Time {
 	if m.groupBegan.IsZero() {
 		return m.deadline

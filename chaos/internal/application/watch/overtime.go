@@ -20,7 +20,7 @@ type overtime struct {
 	age    application.Age // of the copy before it, which is all that the control must reach
 }
 
-// mayRecover has the symptoms that time can end.
+// mayRecover lists the symptoms that may still end by themselves, and are therefore worth an overtime.
 var mayRecover = []application.Symptom{
 	application.Restarts, application.Unhealthy, application.Refuses, application.Complains,
 	application.Disconnected, application.Stalls, application.LoadFails,

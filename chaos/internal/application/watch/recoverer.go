@@ -93,7 +93,8 @@ func (rc *recoverer) awaitRecovery(ctx context.Context, a wait, final bool) (rec
 	return r, decided
 }
 
-// awaitQuiet is the third part. It also follows a failure under the load, which must not hide that of another service.
+// awaitQuiet waits for the baseline while the load is paused, which is the third part of a recovery. It runs even after a failure under the
+// load, so that this failure doesn't hide that of another service.
 func (rc *recoverer) awaitQuiet(ctx context.Context, a wait, loaded recovery) (recovery, bool) {
 	a.deadline = later(a.quiet.Add(rc.timeline.timeLimit), time.Now().Add(steady))
 	a.found = loaded.troubles

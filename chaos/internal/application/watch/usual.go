@@ -30,8 +30,8 @@ func (c *container) learnt(half, now time.Time) application.Usual {
 	return usual
 }
 
-// tolerateUnused ends the wait for the connections of the baseline that a container has never used in this copy, and adds suspicions
-// about them. They stay in the baseline, because the next copy may start better.
+// tolerateUnused marks each regular habit that this container hasn't used before the first fault, so that no recovery waits for it, and may
+// add a suspicion about it. The habit stays in the baseline, because the next copy may start correctly.
 func (c *container) tolerateUnused(f fleet, began time.Time, found *findings) {
 	for _, habit := range c.usual.Habits {
 		l := c.linkOf(habit)

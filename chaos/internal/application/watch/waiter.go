@@ -152,7 +152,8 @@ func (wt *waiter) momentOf(a wait) moment {
 	return m
 }
 
-// explain reports whether each of these services needs one that has failed. The lab waits for all others, so that no failure hides another.
+// explain reports whether the troubles account for all of these services, because each depends on one that has failed. Otherwise the wait
+// goes on, so that one failure doesn't hide another.
 func (f fleet) explain(troubles []trouble, services []string) bool {
 	links := f.allLinks()
 	return !slices.ContainsFunc(services, func(service string) bool {

@@ -133,7 +133,8 @@ func (w *Watch) beginFault() {
 // Healed says that a fault has ended.
 func (w *Watch) Healed() { w.HealedCut(0) }
 
-// HealedCut is Healed for a partition that has lasted so long.
+// HealedCut records that a partition has been healed. `lasted` is its duration, from which the Watch derives how long TCP may wait before
+// it retransmits.
 func (w *Watch) HealedCut(lasted time.Duration) {
 	w.lock()
 	defer w.unlock()

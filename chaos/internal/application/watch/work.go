@@ -51,8 +51,8 @@ func (wc *workChecker) differences(catalog steps.Catalog) []tap.Difference {
 	return all
 }
 
-// sureDifferences returns those that prove lost or doubled work. It leaves out the requests in `found`, and work that one of the troubles may
-// only hold up. It acquires the lock.
+// sureDifferences returns the differences that prove lost or doubled work. It leaves out the requests in `found`, and work that one of the
+// troubles may only be delaying. It acquires the lock.
 func (wc *workChecker) sureDifferences(troubles []trouble, found []tap.Difference) []tap.Difference {
 	wc.lock()
 	defer wc.unlock()

@@ -196,7 +196,7 @@ func (wl *workload) failsSince(t, now time.Time) bool {
 	return slices.ContainsFunc(wl.loads, func(l *load) bool { return !l.worksSince(t, now) })
 }
 
-// age returns what the copy has been through.
+// age returns the age of the copy, as Watch.Age does. The requests of bursts don't count.
 func (wl *workload) age() application.Age {
 	requests := int(wl.ids.last%idsMax) - wl.bursts.requests // with those of a burst, the control would be overloaded too
 	return application.Age{Lived: time.Since(wl.timeline.began), Loaded: wl.timeline.loadedFor(time.Now()), Requests: requests}

@@ -39,7 +39,7 @@ func (t *totals) began(part int, pod string) {
 
 func (t *totals) lostPods(part int) int { return max(0, len(t.pods[part])-1) }
 
-// enough reports whether the parts without a result need not run.
+// enough reports whether the campaign can stop early, because UntilFail is set and a part has failed.
 func (t *totals) enough() bool {
 	return t.c.UntilFail && slices.ContainsFunc(slices.Collect(maps.Values(t.results)), func(r Result) bool { return r.Failed > 0 })
 }

@@ -32,7 +32,8 @@ type checkedHistory struct {
 	judgement
 }
 
-// isWhole reports whether a path cannot be the file of one client: it is a directory, or raftlab has recorded it.
+// isWhole reports whether a path is a complete history: a directory, or a file that raftlab has recorded. Any other file may hold the
+// operations of only one client.
 func isWhole(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && (info.IsDir() || info.Mode().IsRegular() && linearizability.RecordedFile(path))

@@ -111,7 +111,8 @@ func SayThatRaftdIsTested(stdout io.Writer, command string) {
 	}
 }
 
-// SayWhatIsPromisedAgain warns a user who expects that --not-promised adds to the field of the project.
+// SayWhatIsPromisedAgain warns if --not-promised omits entries of the field not-promised in x-raftlab. The flag replaces the field, while a
+// user may expect it to add to it.
 func SayWhatIsPromisedAgain(stdout io.Writer, p *launch.Plan) {
 	if p.Folder() == nil {
 		return

@@ -22,8 +22,8 @@ func ownKernel() kernel {
 	return kernel{unix.ByteSliceToString(uts.Release[:]), os.DirFS("/")}
 }
 
-// judge says what the kernel of the engine can do, if it is this one. An engine in a virtual machine, such as Docker Desktop, has a local
-// socket too, but another release.
+// judge returns the findings about the Docker daemon's kernel, which it can inspect only if the lab runs on the same one. It compares their
+// releases, because a daemon in a virtual machine, as with Docker Desktop, has a local socket too.
 func (k kernel) judge(ofEngine string, isLocal bool) []Finding {
 	if isLocal && ofEngine == k.release {
 		return []Finding{k.nfqueue()}

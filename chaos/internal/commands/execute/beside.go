@@ -35,7 +35,7 @@ type endedRow struct {
 	refusal    // empty without an error
 }
 
-// Beside is Run in another process.
+// Beside executes a plan like [Run], but in a child process, which resolves the plan's request again.
 func Beside(ctx context.Context, out io.Writer, p *launch.Plan) (result chaos.Result, err error) {
 	temp, err := scratch.Make()
 	if err != nil {

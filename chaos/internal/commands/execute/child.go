@@ -42,7 +42,7 @@ func HandOver(p *launch.Plan) string {
 	return textsVariable + "=" + string(text)
 }
 
-// takeOver reads textsVariable, and keeps it from the programs that the child starts.
+// takeOver returns the secrets in textsVariable, and unsets it, so that the programs that the child starts don't inherit them.
 func takeOver() (texts map[string]string) {
 	_ = json.Unmarshal([]byte(os.Getenv(textsVariable)), &texts) // without them, a request with stars is refused
 	os.Unsetenv(textsVariable)
@@ -65,7 +65,8 @@ func FreshChild(variables ...string) ChildRunner {
 	}
 }
 
-// NewPool keeps its processes. It is for the runs of a cluster in virtual time, which are so short that a start would be much of their cost.
+// NewPool returns a pool of child processes that each execute many requests. It is for cluster runs in virtual time, which are so short
+// that starting a process would be much of their cost.
 func NewPool(variables ...string) *child.Pool {
 	return &child.Pool{Arguments: []string{childName}, Variables: append(child.HideProcesses(), variables...)}
 }

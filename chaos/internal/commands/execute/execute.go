@@ -7,7 +7,11 @@
 //
 // Start with [Run]. The other files execute it elsewhere or repeatedly: in a Kubernetes Job (job.go), in a child process of a
 // hunt (child.go) or of a table (beside.go), and with several seeds (seeds.go). A parent and its child talk through files in
-// one directory, and both sides are in the same source file. Of the plan, the package changes only how a child prints it.
+// one directory, and both sides are in the same source file.
+//
+// A table is the list of results that a command with several runs prints, and a row is one run in it.
+//
+// Run builds the plan, which changes it; see launch.Plan.Build. Apart from that, the package only sets Listed in the plan of a child.
 package execute
 
 import (
@@ -32,8 +36,8 @@ import (
 	"raftlab/harness"
 )
 
-// Run builds and runs one test, prints the result and writes the report. It returns an error if the cluster doesn't start. Each function in
-// `changes` may change the test before it starts.
+// Run builds and runs one test, prints the result and writes the report. It returns an error if the cluster doesn't start. Building changes
+// p; see launch.Plan.Build. Each function in `changes` may change the test before it starts.
 func Run(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	changes ...func(*chaos.Test) error) (result chaos.Result, err error) {
 	if p.AsJob() {
@@ -132,8 +136,11 @@ func PrintCopy(ctx context.Context, stdout io.Writer, prefix string, p *launch.P
 	return err
 }
 
-// conclude prints the path of the report, and the command that repeats the run. It omits a report without logs of nodes, which
-// contains only the error that raftlab prints anyway. It omits the command if no client has started and no node has failed.
+// conclude prints the path of the report, and the command that repeats the run. In a pod, it prints the run directory as an archive
+// instead.
+//
+// It omits a report without node logs, which contains only the error that raftlab prints anyway. It omits the command if no client has
+// started and no node has failed.
 func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported error) {
 	exists := func(name string) bool {
 		_, err := os.Stat(dir.Path(name))

@@ -19,7 +19,8 @@ func (h *options) baselineFile() string {
 	return file
 }
 
-// giveBaseline lets a run begin with the baseline. The first run learns it, for long enough to see the usual timers of 30 and 60 s.
+// giveBaseline sets the hunt's baseline in a request. If there is none yet, it makes the run learn one, for long enough to see the usual
+// timers of 30 and 60 s.
 func (h *options) giveBaseline(r *launch.Request) {
 	if file := h.baselineFile(); file != "" {
 		r.Baseline = file

@@ -28,7 +28,7 @@ func (h *options) again() string {
 	return cli.Typed(words)
 }
 
-// givenWords returns the user's flags of `raftlab run`, except some.
+// givenWords returns the flags of `raftlab run` that the user has set, as command-line arguments. It leaves out those named in `except`.
 func (h *options) givenWords(except ...string) (words []string) {
 	for _, f := range h.given {
 		if !slices.Contains(except, f.Name) {

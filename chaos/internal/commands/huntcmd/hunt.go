@@ -160,7 +160,8 @@ func (h *options) register() *pflag.FlagSet {
 	return s
 }
 
-// plan checks the flags of the runs and the hunt's own flags, and returns a run without faults.
+// plan checks the flags of the runs and the hunt's own flags, and completes h from them and from x-raftlab. It returns the plan of a run
+// without faults.
 func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, error) {
 	if strings.Contains(run.System, ",") {
 		return nil, exit.Usage("hunt takes a single --system")

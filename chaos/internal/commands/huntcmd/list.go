@@ -12,10 +12,10 @@ import (
 	"raftlab/chaos/internal/launch"
 )
 
-// longest is the length of a hunt with --until and without --for.
+// longest is the time limit of a hunt that has --until but no --for.
 const longest = 24 * time.Hour
 
-// planList checks the flags about the list, and reads the known findings.
+// planList checks --until, --shard and --known. It sets when the hunt ends, and reads the known findings into h.
 func (h *options) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	if h.part.IsPart() { // its --until is a time
 		return nil

@@ -21,7 +21,8 @@ import (
 // anyGo is an example for the field `go` if init finds no source.
 const anyGo = "example.com/mydb@v1.2.3 or ../mydb/cmd/mydb"
 
-// proposeGo adds the settings for virtual time to p, as far as goPackages has found them, and says what is missing.
+// proposeGo sets p.Go and p.GoClient, the Go packages for virtual time, and prints what the user must add. `mains` and `sure` are the
+// results of goPackages.
 func proposeGo(stdout io.Writer, p *starter.Proposal, mains []string, sure bool) {
 	switch {
 	case sure:

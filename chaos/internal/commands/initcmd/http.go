@@ -27,7 +27,8 @@ import (
 
 // This file tries the requests in the field http or grpc of x-raftlab.
 
-// tryRequests is trial.test for a store without a client program.
+// tryRequests sends the requests of the field http or grpc to the store, and checks its replies. It may complete that field in the compose
+// file. It takes the place of trial.test for a store without a client program.
 func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 	notes, err := t.store.Try(ctx, c)
 	lacking, isIncomplete := errors.AsType[*httpkv.Incomplete](err)
@@ -64,7 +65,7 @@ func completeDescription(file string, lacking *httpkv.Incomplete, say func(strin
 	return execute.ErrCorrected
 }
 
-// misfit is a control.ErrOption whose text is complete.
+// misfit is the error for a store whose replies don't match its description. It counts as control.ErrOption, without that error's text.
 type misfit struct{ error }
 
 func (misfit) Is(target error) bool { return target == control.ErrOption }

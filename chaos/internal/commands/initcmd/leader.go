@@ -94,7 +94,7 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 	return nil
 }
 
-// injectOnce runs a schedule. It returns a result with one fault, or an error.
+// injectOnce runs a schedule with one fault, and returns an error if the run ended before it. It changes `flags` to select that schedule.
 func injectOnce(ctx context.Context, flags *launch.Flags, schedule string) (p *launch.Plan, result chaos.Result, err error) {
 	temp, err := scratch.Make()
 	if err != nil {

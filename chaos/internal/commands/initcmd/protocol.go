@@ -94,7 +94,8 @@ func (o *options) chooseClient(stdout io.Writer, p *starter.Proposal, main strin
 	return nil
 }
 
-// servers tells a protocol by the call that serves it. HTTP comes first, because nodes with such an API often use RPC among themselves.
+// servers maps each protocol to a pattern for the Go source that serves it. HTTP comes first, because nodes with an HTTP API often use RPC
+// among themselves.
 var servers = []struct {
 	protocol string
 	call     *regexp.Regexp
@@ -105,7 +106,7 @@ var servers = []struct {
 	{"net/rpc", regexp.MustCompile(`"net/rpc"`)},
 }
 
-// protocolOf returns an empty string if the source of a program shows no protocol.
+// protocolOf guesses the client protocol from the source of a main package. It returns an empty string if no pattern matches.
 func protocolOf(main string) string {
 	source := ownSource(main)
 	for _, s := range servers {

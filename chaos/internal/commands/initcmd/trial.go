@@ -38,7 +38,8 @@ type trial struct {
 	say    func(string)
 }
 
-// Start returns the cluster beside the error of the test, so that the run looks at its nodes, keeps their logs, and closes it.
+// Start starts the cluster, and tests the client against it. It returns the cluster even if the test fails, so that the run can inspect the
+// nodes, keep their logs, and close it.
 func (t trial) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
 	c, err := t.Backend.Start(ctx, system, nodes, run)
 	if err != nil {

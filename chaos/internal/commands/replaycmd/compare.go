@@ -63,8 +63,8 @@ func printRedeclared(stdout io.Writer, changed, original *launch.Plan) {
 	}
 }
 
-// withStepsOf returns a change that gives the test of an application what its former run has seen. The new run can then tell whether a
-// fix has changed the messages between the services, and it watches a failure for as long.
+// withStepsOf returns a function that gives an application's test the steps and the overtime of the saved run. The new run can then tell
+// whether a fix has changed the messages between the services, and it keeps watching after a failure for as long as the saved run did.
 func withStepsOf(former *application.Record) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		system, ok := harness.Capability[*application.System](t.System)
@@ -150,7 +150,7 @@ func compareWith(ctx context.Context, t several.Tries, original, other *launch.P
 
 func huntsFurther() string { return "use " + ownname.Command() + " hunt for a wider search" }
 
-// concluded returns the tries that have a result: all but those that an interrupt has ended before they failed.
+// concluded removes from a table, in place, the tries that were interrupted before they had failed.
 func concluded(table batch.Table) batch.Table {
 	return slices.DeleteFunc(table, func(row batch.Row) bool { return row.Interrupted && row.Verdict != chaos.Fail })
 }

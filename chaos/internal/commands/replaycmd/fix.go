@@ -44,12 +44,12 @@ type fixTest struct {
 	untilFail      bool
 
 	runs       map[string]saved.Run         // by retest.Situation.Run
-	originals  map[originalTry]chaos.Result // the findings of one run share these tries
+	originals  map[originalTry]chaos.Result // a cache, so that the findings of one run share these tries
 	remarks    []string                     // of the last try
 	known      []known.Finding
 	tested     string   // the symptom of the present finding
 	others     []string // the further symptoms that have appeared
-	similar    string   // the symptom that has counted for the finding, if it is not certain that both are the same
+	similar    string   // a symptom that counted as the finding, although it may be another bug
 	moved      string   // the moment at which a shift has found the present finding
 	inPlace    bool     // the user has changed the folder of the run, so only its kept programs are the original
 	built      string   // the folder in which the tries share their programs
@@ -62,7 +62,7 @@ type originalTry struct {
 	n   int
 }
 
-// testsFix reports whether a replay with another program is the test of a fix.
+// testsFix reports whether a saved run can be the basis of a fix test: it's a failed cluster run, and --stop-at isn't set.
 func testsFix(f saved.Run) bool {
 	return len(f.Failure) > 0 && f.Result.Application == nil && f.StopTime == 0
 }
@@ -238,7 +238,7 @@ type shiftedRun struct {
 	events []schedule.Event
 }
 
-// tryOriginal measures how often the original system fails, as far as the hunt has not stored this rate.
+// tryOriginal measures how often the original system fails. It runs only the tries that are needed beyond those that the hunt has stored.
 func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
 	if x.inPlace { // the fix may be in the compose file, which the kept programs get too
 		result, err := x.tryOnce(ctx, &test.Situations[0], 0)
@@ -289,7 +289,8 @@ func (x *fixTest) tryOnce(ctx context.Context, s *retest.Situation, n int) (chao
 	return result, err
 }
 
-// storeRates tries further seeds with the unchanged program, for a later test of a fix.
+// storeRates measures how often the unchanged system fails with further seeds, and stores that rate in the run directory for a later fix
+// test.
 func (x *fixTest) storeRates(ctx context.Context, p *launch.Plan) (err error) {
 	x.known, err = p.KnownFindings()
 	if err != nil {
@@ -386,8 +387,8 @@ func (x *fixTest) isKnown(s failure.Symptom, result chaos.Result) bool {
 	})
 }
 
-// tell prints the story of each symptom at its first appearance, and reports whether the finding is among them. A symptom that is too
-// vague to tell counts for the finding, unless another bug explains it.
+// tell reports whether a try shows the finding again. A symptom that is too vague to identify counts as the finding, unless another bug
+// explains it. tell also prints the sequence of events for a new symptom, and updates x.similar and x.others.
 func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	symptoms := failure.Of(result)
 	hasAppeared := failure.AnyOf(x.others)

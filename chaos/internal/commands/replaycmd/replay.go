@@ -7,6 +7,18 @@
 //	a failed cluster and another build  tests the fix, with enough tries to rule out chance (fix.go)
 //	another run and another build       compares the verdicts of both systems (compare.go)
 //
+// The code uses these terms:
+//
+//   - A try is one new run that repeats the saved one.
+//   - The original system is the one that the saved run tested, and the changed system is the one with the fix.
+//   - A replay is varied if the user has added node arguments or environment variables, or has changed --converge-within. It isn't expected
+//     to be identical to the saved run.
+//   - A try has partly passed (swarm.Partly) if the system passed all its checks, and the verdict is UNKNOWN only because a fault wasn't
+//     verified or affected no client.
+//   - A situation is one failed run of a finding, which a fix test repeats with new seeds.
+//   - A shift moves a fault from the nth call of a node to other values of n.
+//   - An ordinary build is one that runs in real time, as opposed to one compiled for virtual time.
+//
 // Package retest has the statistics of a fix, and package shrinking the search for a smaller schedule; this package executes their
 // tries. Each try is a new run in --out. The original directory only gains schedules and rates, and keeps its history and verdict.
 package replaycmd

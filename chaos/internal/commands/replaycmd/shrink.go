@@ -191,7 +191,8 @@ func (j *shrinkJob) say(c schedule.Candidate, fails bool) {
 	fmt.Fprintf(j.stdout, "%4d  %s: %s\n", j.executed, c, outcome)
 }
 
-// tryEnough executes a candidate until it is certain whether enough of its tries fail, and returns the last run that agrees with this.
+// tryEnough repeats a candidate until it's certain whether the share --rate of its tries fails. It returns the last try, which decided
+// this.
 func (j *shrinkJob) tryEnough(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) {
 	needed := max(int(math.Ceil(j.rate*float64(j.tries))), 1)
 	for failed, passed := 0, 0; ; {

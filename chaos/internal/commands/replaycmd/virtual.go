@@ -17,9 +17,10 @@ import (
 	"raftlab/internal/host/ownname"
 )
 
-// replayVirtual repeats a run in virtual time with its original seed. If a failed cluster run now passes, that may be luck, so it goes on
-// to test the fix with more runs, unless the user varied the nodes' arguments or limits. If the run is identical and moreSeeds is set, it
-// measures how often other seeds fail.
+// replayVirtual repeats a run in virtual time with its original seed. For a failed cluster run, one of two steps may follow:
+//
+//   - If the replay is identical and moreSeeds is set, it measures how often other seeds fail.
+//   - If the system now passes, that may be luck, so it tests the fix with more seeds. It skips this for a varied replay.
 func (x *fixTest) replayVirtual(ctx context.Context, p *launch.Plan, moreSeeds bool) error {
 	result, err := replayExactly(ctx, x.stdout, x.report, x.run, p)
 	switch {

@@ -58,7 +58,7 @@ var realTimeRows = []suiteRow{
 	{scenario: "many-leaders", workload: "registers", nodes: 3},
 }
 
-// substituteRows sends the rest of the API in real time, if virtualRows does not run.
+// substituteRows covers the rest of the API in real time on a host that can't run virtualRows.
 var substituteRows = []suiteRow{
 	{scenario: "many-handovers", workload: "trees", nodes: 3},
 	{scenario: "many-crashes", workload: "trees", nodes: 3},

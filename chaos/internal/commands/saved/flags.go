@@ -24,7 +24,8 @@ func RegisterAgain(flags *pflag.FlagSet) {
 	}
 }
 
-// TakeAgain applies these flags. It returns the arguments and the variables for the nodes that the run did not have.
+// TakeAgain checks the flags of [RegisterAgain] against the run, and stores the resupplied secrets in f.Texts. It returns the node
+// arguments and environment variables that are new.
 func (f *Run) TakeAgain(flags *pflag.FlagSet) (args, env string, err error) {
 	given := func(name string) string { return flags.Lookup(name).Value.String() }
 
@@ -55,7 +56,8 @@ func (f *Run) TakeAgain(flags *pflag.FlagSet) (args, env string, err error) {
 	return args, env, nil
 }
 
-// Vary applies the flags of replay that are for a run in virtual time.
+// Vary applies the replay flags --ordinary, --node-args and --node-env to f.Settings, and sets f.Varied. All three need a run in virtual
+// time.
 func (f *Run) Vary(ordinary bool, args, env string) (err error) {
 	s := &f.Settings
 	f.Varied = args+env != ""

@@ -26,7 +26,7 @@ type Run struct {
 	Settings launch.Settings
 	Texts    map[string]string // see launch.Request.Texts
 	Result   chaos.Result
-	Varied   bool          // the nodes get further arguments or variables, or another time limit
+	Varied   bool          // the replay adds node arguments or environment variables, or changes --converge-within
 	StopTime time.Duration // zero: never
 }
 
@@ -89,7 +89,8 @@ func (f Run) Request(schedule string, nodes, clients int, out string) launch.Req
 // targets, gives another.
 const plannedFile = "planned.txt"
 
-// Plan returns the plan that comes closest to the run.
+// Plan returns a plan that repeats the run as closely as possible. For a run in virtual time, it also writes planned.txt to the run
+// directory.
 func (f Run) Plan(out string) (*launch.Plan, error) {
 	file := chaos.ExecutedFile
 	if f.Settings.Virtual() {

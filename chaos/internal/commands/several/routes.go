@@ -15,8 +15,8 @@ var unsentRoutes = []string{
 	"GET /livez", "GET /healthz", "GET /readyz/leader", "GET /metrics", "GET /v1/status", "GET /__pyraft/events", // for monitoring
 }
 
-// newlyUnsent returns the routes that no row has sent, and that unsentRoutes does not list. Only the virtual part of `make chaos` is
-// meant to send all, so any other table has none.
+// newlyUnsent returns the routes of raftd that no run has requested, and that unsentRoutes doesn't list. It returns nil unless the table
+// has passed and includes the virtual part of `make chaos`, because only that part is meant to cover all routes.
 func newlyUnsent(table batch.Table) []string {
 	hasVirtualPart := slices.ContainsFunc(table, func(row batch.Row) bool { return row.InSuite && row.Plan.Virtual() })
 	if !hasVirtualPart || table.Verdict() != chaos.Pass {

@@ -66,8 +66,8 @@ func Run(ctx context.Context, stdout io.Writer, requests []batch.Request, f *lau
 
 func isWrongOption(row batch.Row) bool { return exit.Of(row.Err).Code == verdict.ExitUsage }
 
-// executeRow executes one run of a table, and saves its output in the run directory. With --count, the user chooses the number of tries,
-// and not a saved schedule.
+// executeRow executes one run of a table, stores its result in the row, and saves its output in the run directory. It sets Listed in the
+// row's plan. isCounted means that --count sets the number of tries, so the `seeds` line of a saved schedule is ignored.
 func executeRow(ctx context.Context, row *batch.Row, isCounted bool) (err error) {
 	var log bytes.Buffer
 	out := humanize.Screen(&log)

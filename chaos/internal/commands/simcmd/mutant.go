@@ -71,7 +71,8 @@ func (o *options) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) error {
 	return o.confirmPass(ctx, stdout)
 }
 
-// confirmPass gives no PASS to a planted bug that may not have run: one that leaves all events as they are without it.
+// confirmPass checks that the planted bug had an effect, by repeating the seeds without it. If the traces are the same, it changes o.result
+// from PASS to not covered.
 func (o *options) confirmPass(ctx context.Context, stdout io.Writer) error {
 	control, err := o.tracesWithoutBug(ctx)
 	if err != nil {

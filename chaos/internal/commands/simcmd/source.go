@@ -24,7 +24,8 @@ const labPackage = "./chaos/cmd/raftlab"
 // IsCurrent means that this process simulates the right source: it has a planted bug, or is a test.
 var IsCurrent = os.Getenv(simCommandVariable) != ""
 
-// InWorkingTree calls `here`, unless the clone has other source than this raftlab. A new build then executes the command.
+// InWorkingTree runs a command with the current source of the clone. If this raftlab was built from that source, or there is no clone, it
+// calls `here`. Otherwise it builds a new raftlab, which runs the command.
 func InWorkingTree(c *cobra.Command, stdout io.Writer, here func() error) error {
 	clone, inClone := ownsource.CloneAround(".")
 	if IsCurrent || !inClone {

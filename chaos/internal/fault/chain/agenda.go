@@ -19,7 +19,7 @@ type appointment struct {
 	isSteady bool
 }
 
-// enter adds an appointment after all that are not later.
+// enter inserts an appointment in time order, after those with the same time.
 func (a *agenda) enter(added appointment) {
 	place := len(a.appointments)
 	for place > 0 && a.appointments[place-1].at > added.at {
@@ -58,7 +58,8 @@ func (a *agenda) endOf(step Step) time.Duration {
 	return a.began + step.Begins + step.Lasts
 }
 
-// take removes and returns the earliest appointment that is due, or the earliest steady one. Its function is nil if there is none.
+// take removes and returns the earliest appointment that is due. With onlySteady, it considers only those of the steady load. If none is
+// due, the result's function is nil.
 func (a *agenda) take(now time.Duration, onlySteady bool) (next appointment) {
 	n := slices.IndexFunc(a.appointments, func(due appointment) bool { return due.at <= now && (due.isSteady || !onlySteady) })
 	if n >= 0 {

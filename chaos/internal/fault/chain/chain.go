@@ -85,8 +85,8 @@ func (c *Chain) Heal(ctx context.Context) error {
 	return c.journal.err
 }
 
-// prepare takes over the measurements of an earlier chain, and finds the leader. It returns why no round can run, if that chain broke
-// the cluster.
+// prepare copies the measurements of an earlier chain into the journal, finds the leader, and checks that the cluster serves. If the
+// earlier chain left the cluster broken, it returns that as the reason why no round can run.
 func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 	j := c.journal
 	if e := c.earlier; e != nil {

@@ -32,8 +32,8 @@ type clients struct {
 	count     int                                      // of the clients that take errands
 	dismissed bool                                     // they choose their own operations again, and take no errands
 
-	pending               batch                        // the writes that collect has not filed yet
-	acknowledged, doubted []*linearizability.Operation // the writes that it has, the oldest first
+	pending               batch                        // the writes that collect has not seen finished
+	acknowledged, doubted []*linearizability.Operation // the finished writes, with and without success, the oldest first
 }
 
 // errand asks a client for one operation at one node.
@@ -81,7 +81,8 @@ func (c *clients) dismiss() {
 // free returns the number of clients that are waiting for an errand.
 func (c *clients) free() int { return c.desk.Waiting() }
 
-// collect files the writes that have ended, and returns the number of all acknowledged ones.
+// collect moves each finished write from `pending` to `acknowledged` or `doubted`, and returns the total number of acknowledged writes. It
+// drops a compare-and-swap that was answered but didn't swap.
 func (c *clients) collect() int {
 	var pending batch
 	for _, e := range c.pending {

@@ -181,7 +181,8 @@ func (r *Round) noteAnswer(cmd *command) {
 	r.Answers = append(r.Answers, answer)
 }
 
-// awaitCaution lets a new leader age if the store is Record.Cautious. A change at an isolated leader gets only one try.
+// awaitCaution waits until a new leader is old enough to accept a membership change, if the store is cautious (Record.Cautious). The wait
+// is needed because a change at an isolated leader gets only one try.
 func (c *commands) awaitCaution(ctx context.Context) {
 	if c.journal.Cautious {
 		sleep.For(ctx, operator.CautionMax)

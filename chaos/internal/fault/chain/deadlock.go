@@ -35,7 +35,8 @@ func (m *members) needsBothNodes(word Word, node string) bool {
 	return false
 }
 
-// noteService follows a wait for a majority to serve. A stall begins a deadlock if such a change is unsettled, and service ends it.
+// noteService updates r.Deadlocks after a wait for a majority to serve. A stall begins a deadlock if a change between two voters and one is
+// unsettled, and service ends the deadlock.
 func (r *Record) noteService(wait control.Interval, served bool, unsettled []*command) {
 	if n := len(r.Deadlocks); n > 0 && r.Deadlocks[n-1].To == 0 {
 		if served {

@@ -15,6 +15,17 @@
 //   - A storm is a sequence of steps with times, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms. They wait for nothing, so they overlap.
 //     Hunts draw them as random faults.
 //
+// # Terms
+//
+//   - A bare majority is a quorum with no node to spare, so every one of its nodes must take part in each commit.
+//   - A reign begins with its length, which says when its leader is isolated. The words after it are its additions.
+//   - An errand asks one client for one operation at one node.
+//   - An exchange delivers the messages that wait at the gate within a majority. Two exchanges are one round trip.
+//   - A [Span] is a period in which the chain leaves the cluster alone and requires progress.
+//   - A node's standing says whether it is a voter, a learner or no member. It is in doubt while the outcome of a membership change is
+//     unknown, and settled once a later commit has decided that.
+//   - A store is cautious if a new leader refuses membership changes for a while.
+//
 // # Invariants
 //
 // The chain reads no messages and chooses no leader. It asks the nodes for their role and term, and decides who can hear whom. In real time,

@@ -94,7 +94,8 @@ func (f *faults) endIn(ctx context.Context, state State, nodes ...string) bool {
 // start starts those of the nodes that a fault has killed.
 func (f *faults) start(ctx context.Context, nodes ...string) { f.endIn(ctx, Ended, nodes...) }
 
-// adoptExit reports whether the heal of a fault will restart a node that has exited. The node counts as killed until then.
+// adoptExit reports whether the heal of a fault in force will restart a node that has exited. If so, it sets that fault's state to Ended,
+// so that the node counts as killed until then.
 func (f *faults) adoptExit(node string) bool {
 	for _, fault := range hitting(f.inForce, node) {
 		if fault.Restarts {

@@ -148,7 +148,8 @@ func (p Plan) timesFrom(start int) []time.Duration {
 	return times
 }
 
-// Apart returns a plan for each storm, with the actions that follow it. Each begins as its storm did, as far as the openings tell.
+// Apart splits the plan into one plan per storm, each with the untimed actions that follow that storm. Each begins with the leader and the
+// isolated nodes that its storm began with, as far as `openings` records them.
 func (p Plan) Apart(openings []Opening) (plans []Plan) {
 	starts := append(p.StormStarts(), len(p))
 	for n, end := range starts[1:] {

@@ -42,8 +42,9 @@ func (r *reigns) leadForExchanges(ctx context.Context, count int) {
 // exchangesForOldEntries is enough to find where two logs differ and to send one batch, unless a store goes back entry by entry.
 const exchangesForOldEntries = 16
 
-// leadUntilCommit gives the leader no write at first, because the dangerous commit is one without an entry of its own term (Raft paper,
-// §5.4.2). A correct store that appends no such entry by itself gets the write later.
+// leadUntilCommit delivers messages one exchange at a time, until the leader commits something. It sends no write at first, because the
+// dangerous commit is one without an entry of the leader's own term (Raft paper, §5.4.2). A correct store that appends no such entry by
+// itself gets a write later.
 func (r *reigns) leadUntilCommit(ctx context.Context) {
 	index := committed(r.observer.status(ctx, r.Leader))
 	acknowledged := r.clients.collect()
@@ -77,7 +78,8 @@ func (r *reigns) leadUntilCommit(ctx context.Context) {
 	}
 }
 
-// leadUntilWrite is for the lengths write, serve and snapshot. It reports whether the leader has acknowledged its last write.
+// leadUntilWrite runs a reign of the length write, serve or snapshot: it connects the majority, and lets clients use the leader. It reports
+// whether the leader has acknowledged its last write.
 func (r *reigns) leadUntilWrite(ctx context.Context) (wrote bool) {
 	early := r.clients.readLatest(ctx, r.Leader, readsEarly)
 	sleep.For(ctx, reaction)
@@ -127,7 +129,8 @@ func (r *reigns) afterFirstWrite(ctx context.Context) {
 	}
 }
 
-// leadUntilSnapshot stops the chain if the store takes none, because further rounds would be just as costly and useless.
+// leadUntilSnapshot sends writes until the leader takes a snapshot. If the store takes none, it stops the chain, because further rounds
+// would be just as costly and useless.
 func (r *reigns) leadUntilSnapshot(ctx context.Context) {
 	switch {
 	case r.snapshots.writeUntilTaken(ctx, r.Leader, r.Majority, never):

@@ -51,8 +51,8 @@ func (s *settler) requireProgress(ctx context.Context, nodes group) bool {
 	return ctx.Err() == nil
 }
 
-// settle asks the leader about a node whose changes had all ended before a write that the connected nodes have applied. The node stays in
-// doubt if its standing can still change.
+// settle decides the standing of a node in doubt by asking the leader, and records it in members. Call it only if the node's changes had
+// all ended before a write that the connected nodes have applied. The node stays in doubt if its standing can still change.
 func (s *settler) settle(ctx context.Context, node string, changes []*command, connected group) {
 	last := changes[len(changes)-1]
 	mayUndoLast := func(cmd *command) bool { return !cmd.succeeded() && cmd.task != last.task }

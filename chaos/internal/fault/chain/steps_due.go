@@ -95,7 +95,8 @@ func (s *steps) writing(ctx context.Context, batches ...int) work {
 	}
 }
 
-// takingSnapshot sends no write if the store has a snapshot command, so that each disk call belongs to the snapshot.
+// takingSnapshot returns work that makes a node take a snapshot. It uses the store's snapshot command if there is one, so that each disk
+// call belongs to the snapshot, and otherwise sends writes.
 func (s *steps) takingSnapshot(ctx context.Context, node string) work {
 	if !s.commands.takesSnapshots() {
 		return s.writingUntilSnapshot(ctx, node)

@@ -81,8 +81,8 @@ func (s *steps) handOverByLog(ctx context.Context, node string) bool {
 	return true
 }
 
-// calm shows what a storm has damaged. It heals all faults, but connects only a bare majority that contains the given node. It prefers the
-// nodes that had a fault, so the next calm has another majority.
+// calm is the step that checks what a storm has damaged. It heals all faults, connects only a bare majority that contains the given node,
+// and requires progress from it. It prefers the nodes that had a fault, so the next calm has another majority.
 func (s *steps) calm(ctx context.Context, node string) bool {
 	if !s.processes.requireRunning(ctx, s.view.nodes...) {
 		return false

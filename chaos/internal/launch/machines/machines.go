@@ -1,8 +1,15 @@
 // Package machines turns the services of a compose project into machines for virtual time. A machine runs the image of its service, or
 // a Go program without the image.
 //
-// Nothing in a project is dropped silently. Each field of a service is honoured, or is an obstacle that refuses the run, or is named in the
-// limits of the verdict. The table in fields.go decides this.
+// Nothing in a project is dropped silently. Each field of a service is honoured, or becomes an obstacle or a limit. The table in fields.go
+// decides which.
+//
+//   - An obstacle is a reason why virtual time can't run the project. It refuses the run.
+//   - A limit is a difference from containers that the run goes on with. The verdict lists it.
+//   - A twin is an extra machine with the image of a service, in which the load or an invariant runs.
+//
+// Start with [Read]. Its reader collects the obstacles and limits, and a node is one service while it is being read. The methods of a node
+// change only that node, the reader, and the machine that they are given.
 package machines
 
 import (

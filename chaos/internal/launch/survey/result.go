@@ -95,8 +95,8 @@ func appendText(lines []string, text string) []string {
 	return append(lines, text)
 }
 
-// judge decides whether a container is a node. A node stays one unless a run could not even connect to it: a node that does not replicate
-// may be a fault of the system, which a run must find.
+// judge decides whether a container is a node, and returns a sentence for Result.Seen or Result.Unsure. A listed node stays one as long as
+// a run could connect to it, even if it doesn't replicate: that may be a bug, which a run must find.
 func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
 	origin := s.origin()
 	is := c.name + " " + c.describe()

@@ -1,9 +1,14 @@
 // Package survey checks what `raftlab init` has guessed from a compose file against the running project: on which ports each container
 // listens, which containers answer the client program, and which of them take writes.
 //
-// A [Survey] polls the containers until every node listens on its port and one accepts a write, or its Patience runs out. The origin is
-// the first node that accepts writes, and the other containers' data is compared with it. A copy is a private instance of the project
-// that the lab started.
+// A [Survey] polls the containers until every node listens on its port and one accepts a write, or its Patience runs out. It then finds out
+// which containers belong to the same store, with these terms:
+//
+//   - A writer is a container that accepts a put. A replica refuses it, and says that it is a follower or read-only.
+//   - The origin is the writer with which the others are compared: normally the first node that accepts writes.
+//   - Another writer shares the origin's data if it returns the key that was written to the origin. If it lacks that key, it is separate.
+//   - A container is open while waiting longer could still reveal its role.
+//   - A copy is a private instance of the project that the lab has started.
 //
 // Start with [Survey.Ask].
 package survey
@@ -53,7 +58,7 @@ type Survey struct {
 // container is what the survey knows of one container.
 type container struct {
 	name, service string
-	node, asked   bool // asked: the client may use it
+	node, asked   bool // node: the settings list it as a node; asked: the survey may send requests to it
 	selected      int  // the port in the settings; 0 if they select none
 	clients       map[string]harness.Client
 
@@ -125,6 +130,7 @@ func (s *Survey) Waits(context.Context) string {
 	return cmp.Or(waits, "probing the containers for their ports and roles")
 }
 
+// enlist fills s.containers from the project, and decides which of them may get requests.
 func (s *Survey) enlist(p Project, copied bool) {
 	s.key = fmt.Sprintf("raftlab-%d-", time.Now().UnixNano())
 	for _, service := range s.Services {
@@ -208,6 +214,7 @@ func (s *Survey) stopped(copied bool) error {
 	return nil
 }
 
+// starts reports whether the container is still starting: its health check hasn't passed, or it's a node that listens on no port yet.
 func (c *container) starts() bool {
 	lacksPort := c.node && !c.ended && len(c.listens) == 0
 	return c.starting != "" || lacksPort

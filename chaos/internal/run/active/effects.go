@@ -44,7 +44,8 @@ func Hushes(f fault.Record) bool {
 	return f.Fault.Kind == fault.Idle || len(e.Down)+len(e.Cut) > 0
 }
 
-// Disturbs reports whether a fault may prevent a recovery. A short delay of links or disks doesn't, and often lasts for a whole run.
+// Disturbs reports whether a fault may prevent a recovery. Every fault may, except a short delay of links or disks, which often lasts for a
+// whole run.
 func Disturbs(f fault.Record) bool {
 	delays := f.Fault.Kind == fault.Delay || f.Fault.Kind.DiskHarm() == fault.SlowSyncs
 	return !delays || Hushes(f)

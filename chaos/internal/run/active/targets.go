@@ -128,8 +128,8 @@ func (a *Faults) markAllDown(f *fault.Record, leaderHidden bool) {
 	}
 }
 
-// ReserveForHeal prepares the heal of a slow disk, during which other faults may hit the same nodes. It returns false while such a fault is
-// in force, because the heal would disturb it. Otherwise it bars new ones from these nodes until f has ended.
+// ReserveForHeal reserves the nodes of a slow-disk fault for its heal, so that no conflicting fault hits them until f has ended. It returns
+// false, and reserves nothing, while such a fault is in force there, because the heal would disturb it.
 func (a *Faults) ReserveForHeal(f fault.Record) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

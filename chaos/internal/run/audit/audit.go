@@ -48,7 +48,8 @@ type Auditor struct {
 	Visits []control.Interval            // the times in which an audit directed the clients
 }
 
-// Audit runs at the end of a run, and before a closing restart, which would repair what it looks for.
+// Audit checks the membership, the administrative commands and the recovery of each node, and records the results. It runs at the end of a
+// run, and before a closing restart of all nodes, which would repair what it looks for.
 func (a *Auditor) Audit(ctx context.Context, restartFollows bool) {
 	ctx, end := a.Watcher.LastLook(ctx)
 	defer end()

@@ -17,7 +17,8 @@ import (
 // AwaitsRecovery reports whether a fault has this parameter.
 func AwaitsRecovery(f fault.Fault) bool { return f.Params["if"] == "recovered" }
 
-// AwaitRecovered precedes such a fault, which has this number, and audits the cluster. An error says why the fault must be skipped.
+// AwaitRecovered waits until all nodes have recovered, and audits the cluster. Call it before a fault with if=recovered, and pass that
+// fault's number. An error says why the fault must be skipped.
 func (a *Auditor) AwaitRecovered(ctx context.Context, number int) error {
 	bound := a.Pace.Bounds().Converge
 	defer a.Observer.Waiting("all nodes to recover before fault #%d, at most %v", number, bound)()

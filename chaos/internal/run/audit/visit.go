@@ -55,7 +55,8 @@ type visit struct {
 	from  time.Duration
 }
 
-// beginVisit returns nil outside of virtual time, and if the clients may have sessions or leases, which need their own nodes and times.
+// beginVisit takes control of the clients, which then send only the audit's operations. It returns nil in real time, and if the clients may
+// have sessions or leases, which need their own nodes and times.
 func (a *Auditor) beginVisit() *visit {
 	_, isVirtual := a.Observer.Cluster.(containers.Simulated)
 	if !isVirtual || a.Clients.Workload.Name != workload.Registers.Name || a.Clients.Workload.Promise != "" {

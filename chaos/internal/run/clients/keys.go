@@ -72,9 +72,11 @@ func (d *Driver) RemoveKeys(ctx context.Context) error {
 	}
 }
 
-// PreserveKeys keeps some of the last writes before a crash from being overwritten. A node that skips a write when it restarts differs from
-// the others only until the next write to that key. State hashes show this at once, so PreserveKeys does nothing if the nodes report them,
-// unless reads may be stale: then only the final reads can show a loss.
+// PreserveKeys keeps some of the last writes before a crash from being overwritten, because a node that skips a write when it restarts
+// differs from the others only until the next write to that key.
+//
+// It does nothing if the nodes report state hashes, which show the difference at once. If reads may be stale, it preserves the keys even
+// then, because only the final reads can show a loss.
 func (d *Driver) PreserveKeys() {
 	g, ok := d.Prepared.Generator.(interface{ Preserve() })
 	if ok && (d.Observer.Observed().Hashes == 0 || models.IsEventual(d.Workload.Promise)) {

@@ -39,7 +39,7 @@ func (r *Reader) firstDifference(ctx context.Context, keys []string) string {
 	return differ
 }
 
-// listedDifference compares each copy with the first one at the same index.
+// listedDifference lists the data of each replica, and describes the first difference between two replicas at the same log index.
 func (r *Reader) listedDifference(ctx context.Context, lister control.CopyLister, nodes []string) string {
 	firsts := map[uint64]replica{}
 	equal := 0

@@ -7,6 +7,9 @@
 // Each step waits for a slow store up to a bound, and returns what it has seen. None of them gives a verdict, and none touches a node's
 // process. The final operations go into the history. They are reads, or in some workloads operations that empty an object, such as a queue.
 //
+// In this package, a copy is a node's local replica of the data, and a peek is a read of that replica, which the node doesn't forward to
+// the leader.
+//
 // Start with [Reader.ReadAll]. operations.go decides when the reads are complete, again.go and eventual.go repeat reads whose results
 // differ, and copies.go and difference.go compare the nodes' own copies of the data.
 package final

@@ -91,7 +91,8 @@ func (t *Scheduled) inside(outer *Scheduled) bool {
 	return t != outer && timed && offset >= 0 && offset < outer.Event.For
 }
 
-// soonAfter reports whether t is planned less than burstGap after a moment of the fault `other`, which counts from its start.
+// soonAfter reports whether t is planned to begin less than burstGap after a point in the fault `other`. `moment` is the offset of that
+// point from the planned start of `other`.
 func (t *Scheduled) soonAfter(other *Scheduled, moment time.Duration) bool {
 	gap := t.Event.When.Time - other.Event.When.Time - moment
 	return t.Event.When.On == schedule.AtTime && other.Event.When.On == schedule.AtTime && gap >= 0 && gap < burstGap

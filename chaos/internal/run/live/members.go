@@ -58,7 +58,8 @@ func stagesSituation(f fault.Record) bool { return f.Fault.Directs() && !f.Fault
 // TroubleAfter is the time after which a wait that no fault explains is a sign of trouble.
 const TroubleAfter = 3 * time.Second
 
-// raiseDoubts doubts each node that has lagged for long, and all nodes if the clients have waited for long.
+// raiseDoubts marks nodes in the roster whose membership must be asked for again: each non-member, each node that has lagged for long, and
+// all nodes if the clients have waited for long.
 func (o *Observer) raiseDoubts(demand pending.Demand) {
 	o.Roster().Doubt(o.Now(), o.NodesWith(roster.Outside)...) // no status shows their return
 

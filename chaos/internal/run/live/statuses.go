@@ -82,7 +82,7 @@ func (o *Observer) Unreported() (noMonitor, noState string) {
 	return reasonOf(o.NoMonitor), reasonOf(polling.ReportsState(o.System))
 }
 
-// WhyNoConvergence returns an empty string if the statuses can show that the nodes have the same state.
+// WhyNoConvergence says why the statuses cannot show that the nodes have the same state. It returns an empty string if they can.
 func (o *Observer) WhyNoConvergence() string {
 	var r record.Record
 	r.NoMonitor, r.NoState = o.Unreported()
