@@ -89,6 +89,7 @@ func builtRecords(t *testing.T) []record.Record {
 
 		healthy(t).refuseWrites().with(withoutWrites(11, 49)).Record,
 		healthy(t).refuseWrites().with(func(r *record.Record) { r.Decided = &record.Decision{At: 12 * time.Second} }).Record,
+		healthy(t).refuseWrites().with(func(r *record.Record) { r.Question = &control.Question{Why: "202 is not declared"} }).Record,
 		healthy(t).chain().refuseWrites().Record,
 		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *record.Record) {
 			r.Faults[0].To = 20 * time.Second
