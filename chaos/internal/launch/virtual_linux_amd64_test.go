@@ -87,7 +87,7 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 		{"port: 80, go: {db3: .}", "", `--go: service "db3" is not`},
 		{"port: 80, go: 'db1=.,db2'", "", `"db2" is not a per-service package`},
 		{"port: 80, cover: true", "", "need one Go package for all nodes"},
-		{inGo, "", "select the client port with --port"},
+		{inGo, "", "select the client port with the field port"},
 		{inGo + ", port: 80", "command: sh start", "no shell"},
 		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
 		{inGo + ", port: 80", "volumes: ['a:/data']", "a name of two letters"},

@@ -310,7 +310,7 @@ func (n *node) port(container string) int {
 		return ports[0]
 	}
 	if len(ports) > 1 || n.pkg != "" {
-		n.refuse("it has no port or several, so select the client port with --port")
+		n.refuse("it has no port or several, so select the client port with the field port in x-raftlab")
 	}
 	return 0
 }
