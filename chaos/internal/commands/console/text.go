@@ -13,7 +13,7 @@ import (
 const Indent = "        "
 
 // lineToAdd matches the advice to add a line to the compose file, and the separator from the next sentence.
-var lineToAdd = regexp.MustCompile(`(add this (?:to x-raftlab|under http):) ((?: *(?:'[^']*'|[^;· ]))+)[;· ]*`)
+var lineToAdd = regexp.MustCompile(`(add this (?:to x-raftlab|under (?:http|grpc)):) ((?: *(?:'[^']*'|[^;· ]))+)[;· ]*`)
 
 // Paragraph returns the text as indented lines. A line to add stays whole and by itself, so that the user can paste it.
 func Paragraph(text string) string {

@@ -34,6 +34,7 @@ func TestALineToAddIsNeverWrapped(t *testing.T) {
 	long := strings.Repeat("no  leader; · ", 10)
 	for advice, line := range map[string]string{
 		"add this under http:":   "unknown: ['put 200 " + long + "', delete 200]",
+		"add this under grpc:":   "unknown: ['put OK " + long + "']",
 		"add this to x-raftlab:": "harmless: 'it''s " + long + "'",
 	} {
 		for rest, last := range map[string]string{"": "", " · more": Indent + "more\n", "; more": Indent + "more\n"} {

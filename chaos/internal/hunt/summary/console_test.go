@@ -90,3 +90,11 @@ func TestAFindingSplitsNoPath(t *testing.T) {
 		t.Errorf("got:\n%s", text)
 	}
 }
+
+func TestALongReasonKeepsItsLineToAdd(t *testing.T) {
+	const line = "harmless: 'http: panic serving.*runtime error: index out of range'"
+	reason := strings.Repeat("a", 220) + ", add this to x-raftlab: " + line + " · " + strings.Repeat("b", 200)
+	if got := bothEnds(reason); !strings.Contains(got, line) {
+		t.Errorf("got %q, which lacks %q", got, line)
+	}
+}

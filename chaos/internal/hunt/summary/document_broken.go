@@ -79,11 +79,12 @@ func clusterFinding(f *Finding, isFirst bool) []document.Block {
 }
 
 // bothEnds shortens the reason of a finding to four lines of the console. It keeps the end, where a wrapped error has its cause.
+// A reason with a line to add stays whole, because the user must be able to paste that line.
 func bothEnds(reason string) string {
 	const head, tail = 260, 80
 
 	text := []rune(reason)
-	if len(text) <= head+tail {
+	if len(text) <= head+tail || strings.Contains(reason, "add this to x-raftlab:") {
 		return reason
 	}
 	return string(text[:head]) + " … " + string(text[len(text)-tail:])
