@@ -57,7 +57,7 @@ func TestInitWaitsForANodeThatGivesNoAnswerAndLeavesItToTheRun(t *testing.T) {
 	defer cancel()
 	var said string
 	tried := trial{Backend: startsServer{oneServer{endpoint: server.Listener.Addr().String()}},
-		client: program.Options{Command: []string{"../../../../harness/examples/clients/client.py"}}, say: func(line string) { said = line; cancel() }}
+		client: program.Options{Command: []string{"../../../../harness/examples/clients/client.py"}}, say: func(line string) { said += line; cancel() }}
 	c, err := tried.Start(ctx, nil, 1, run)
 	if !errors.As(err, new(program.NotReady)) || !strings.Contains(said, "db: the outcome was unknown") {
 		t.Errorf("Start returned %v and said %q, want it to wait, and to name the answer of db", err, said)
