@@ -177,7 +177,8 @@ func (x *call) copyAnswer(op *linearizability.Operation) {
 			op.Got, op.Version = linearizability.Value(a.value), uint64(a.Current)
 		}
 	case linearizability.CAS:
-		if op.Swapped = a.Done; !a.Done {
+		op.Swapped = a.Done
+		if !a.Done {
 			op.Version = uint64(a.Current)
 		}
 	case linearizability.Delete:

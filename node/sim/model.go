@@ -109,7 +109,8 @@ func (m *model) write(key string, v version) {
 	if was || v.here {
 		m.changes[v.index] = append(m.changes[v.index], v.change(key))
 	}
-	if m.noteLifetime(key, v); v.here && !was {
+	m.noteLifetime(key, v)
+	if v.here && !was {
 		m.present++
 	} else if was && !v.here {
 		m.present--

@@ -24,8 +24,10 @@ func (m *model) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 			continue
 		}
 		r.Txn.Failed = i + 1
-		if steps = t.Else; steps == nil {
-			if r.Existed = v.here; v.here {
+		steps = t.Else
+		if steps == nil {
+			r.Existed = v.here
+			if v.here {
 				r.Current = v.index
 			}
 			return r

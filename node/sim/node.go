@@ -229,7 +229,8 @@ func once[T any](m *node, answer func(T, error)) func(T, error) {
 			m.fail(duplicateReply, "%v answered a request twice; the second answer is %v with the error %v", m.id, result, err)
 			return
 		}
-		if answered = true; counts {
+		answered = true
+		if counts {
 			m.unanswered--
 		}
 		answer(result, err)

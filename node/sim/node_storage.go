@@ -142,7 +142,8 @@ func (m *node) reserveSpace() {
 	err := m.snaps.Reserve(snapshotRoom, logRoom)
 	full := err != nil && !errors.Is(err, snapshot.ErrReserveInUse)
 	m.driver.SetDiskFull(full, full && m.full)
-	if m.full = full; full {
+	m.full = full
+	if full {
 		m.droppedTail = true
 		m.driver.Compact(func() {})
 	}

@@ -247,6 +247,7 @@ func (d dice) randomFaults(p *Plan, kinds []FaultKind, most int) []Fault {
 		if d.IntN(3) > 0 {
 			f.Who = 1 + d.IntN(p.Members+1)
 		}
+
 		switch f.Kind {
 		case Split, OneWay, Bridge:
 			f.N = d.Uint64N(1<<p.Members-1) + 1
@@ -269,6 +270,7 @@ func (d dice) randomFaults(p *Plan, kinds []FaultKind, most int) []Fault {
 		}
 		faults = append(faults, f)
 	}
+
 	slices.SortStableFunc(faults, func(a, b Fault) int { return int(a.At - b.At) })
 	return faults
 }

@@ -31,7 +31,8 @@ func explainMissingFile(stdout io.Writer, dir string) error {
 		project := dir
 		if module := moduleOf(mains[0]); len(module) > len(root) { // the compose file belongs into the module
 			below, _ := filepath.Rel(root, module)
-			project, root = filepath.Join(dir, below), module
+			project = filepath.Join(dir, below)
+			root = module
 		}
 		main, _ := filepath.Rel(root, mains[0]) // all paths are absolute
 		example := initCommand(project)

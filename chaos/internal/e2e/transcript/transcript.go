@@ -63,7 +63,8 @@ func Renew(shown, output string) (string, error) {
 			continue
 		}
 
-		begin, end := 0, len(rest)
+		begin := 0
+		end := len(rest)
 		if !isFirst {
 			begin = beginOf(old, rest)
 		}

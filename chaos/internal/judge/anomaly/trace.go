@@ -151,7 +151,8 @@ func (t *Trace) CalledLeader(op operation) bool {
 
 // LedThroughout reports whether the server was the leader, in the same term, both before the call and after the reply.
 func (t *Trace) LedThroughout(op operation) bool {
-	before, after := t.StatusBefore(op), t.StatusAfter(op)
+	before := t.StatusBefore(op)
+	after := t.StatusAfter(op)
 	return before.Role == leaderRole && after.Role == leaderRole && before.Term == after.Term
 }
 

@@ -252,6 +252,7 @@ func checkInvariant(rec *record.Record, i application.Invariant) check.Report {
 		c = c.Uncovered(application.WhyIgnored)
 	}
 	c.Reason = humanize.Printable(c.Reason)
+
 	switch {
 	case c.Verdict != verdict.Fail:
 		return c
@@ -274,6 +275,7 @@ func checkInvariant(rec *record.Record, i application.Invariant) check.Report {
 	default:
 		return c
 	}
+
 	c.Kind = checklist.Converges
 	c.During = afterward(i.At)
 	return c

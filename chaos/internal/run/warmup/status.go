@@ -36,10 +36,12 @@ func (g *Gate) AwaitStatus(ctx context.Context) error {
 
 	statuses := map[string]harness.Status{}
 	why := ""
-	served, servedAt := 0, time.Now()
+	served := 0
+	servedAt := time.Now()
 	poll.AtMost(ctx, limit, func() bool {
 		if now := g.Clients.Succeeded(); now > served {
-			served, servedAt = now, time.Now()
+			served = now
+			servedAt = time.Now()
 		}
 		maps.Copy(statuses, o.Statuses())
 		why = unusable(statuses, o.Cluster.Nodes(), o.System)

@@ -150,7 +150,8 @@ func (c *incident) describeDuplicate(write operation, indexes []uint64) {
 // proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
 func (c *incident) proveOperation(op operation, remark string) {
 	node := c.Server(op)
-	before, after := c.StatusBefore(op), c.StatusAfter(op)
+	before := c.StatusBefore(op)
+	after := c.StatusAfter(op)
 	_, sampled := c.LastReport(node, end(op))
 
 	switch {
