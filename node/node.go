@@ -136,6 +136,11 @@ func (n *Node) newDriver(config Config) (err error) {
 			config.Raft.Trace(sentence)
 		}
 	}
+	c.OnConfiguration = func() {
+		if n.driver != nil { // Start publishes the first configuration
+			n.publish() // otherwise Status could combine an old configuration with a newer commit index
+		}
+	}
 	n.startLineage(&c)
 	c.Raft.Violation = n.reportViolation
 	n.driver, err = driver.New(c)

@@ -47,6 +47,8 @@ type Config struct {
 	// If Raft.Unconfirmed is set, the data directory may be an older copy. The Driver calls OnConfirmed, if not nil, when the
 	// node has caught up; see oldcopy.go.
 	OnConfirmed func(now lineage.LogEnd)
+	// OnConfiguration, if not nil, is called when the configuration has changed, before the state machine gets more entries.
+	OnConfiguration func()
 }
 
 // Driver carries out the decisions of a raft.Raft. A Driver has no locks, because one goroutine owns it: in production

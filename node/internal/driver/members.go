@@ -114,6 +114,9 @@ func (d *Driver) followMembers() {
 	d.configuration, d.members = index, now
 	others := slices.DeleteFunc(slices.Clone(d.members.Members), func(m raft.Member) bool { return m.ID == d.raft.ID() })
 	d.config.Transport.SetMembers(others)
+	if d.config.OnConfiguration != nil {
+		d.config.OnConfiguration()
+	}
 }
 
 // updateAddresses proposes the new address of a member that has moved. If Raft refuses the change, updateAddresses repeats
