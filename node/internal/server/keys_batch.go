@@ -2,7 +2,10 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json/v2"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -92,13 +95,27 @@ func (k *keyHandler) readBatch(x *exchange) ([]putbatch.Put, parameters, *failur
 	err := json.Unmarshal(withoutMark(body), &request, json.RejectUnknownMembers(true))
 	switch {
 	case err != nil:
-		return nil, p, refuse(http.StatusBadRequest, "bad_json", "the body is not a valid batch: %v", err)
+		return nil, p, refuse(http.StatusBadRequest, "bad_json", "the body is not a valid batch: %s", explainBatch(err))
 	case len(request.Puts) == 0 || len(request.Puts) > batchPutsMax:
 		return nil, p, refuse(http.StatusBadRequest, "bad_json", `"puts" has %d writes; it must have 1 to %d`, len(request.Puts), batchPutsMax)
 	case slices.ContainsFunc(request.Puts, func(put putbatch.Put) bool { return put.Value == nil }):
 		return nil, p, refuse(http.StatusBadRequest, "bad_json", `each write needs its value in "base64"`)
 	}
 	return request.Puts, p, nil
+}
+
+// explainBatch describes an error of json.Unmarshal without the names of Go types.
+func explainBatch(err error) string {
+	wrong, isSemantic := errors.AsType[*json.SemanticError](err)
+	if !isSemantic {
+		return strings.TrimPrefix(err.Error(), "jsontext: ")
+	}
+
+	what := "wrong type or encoding"
+	if errors.Is(err, json.ErrUnknownName) {
+		what = "unknown field"
+	}
+	return fmt.Sprintf(`%s at %.64q; a batch looks like {"puts":[{"key":"k","base64":"dg=="}]}`, what, cmp.Or(wrong.JSONPointer, "/"))
 }
 
 func (s *Server) servePut(whole *exchange, p parameters, put *putbatch.Put, reply *batchedReply) {

@@ -45,6 +45,21 @@ func TestASinglePutRepeatsAPutOfABatchAtAnotherNode(t *testing.T) {
 	}
 }
 
+func TestTheErrorForAMalformedBatchNamesThePlaceAndNoGoType(t *testing.T) {
+	m := startOne(t, nil)
+	for body, want := range map[string]string{
+		`[]`:                        `wrong type or encoding at \"/\"`,
+		`{"puts":[{"base64":"!"}]}`: `wrong type or encoding at \"/puts/0/base64\"`,
+		`{"puts":[{"value":"v"}]}`:  `unknown field at \"/puts/0/value\"`,
+		`{"puts":[`:                 "batch: unexpected EOF",
+	} {
+		got := do(t, m, "POST", batchPath, body).want(t, 400).body
+		if !strings.Contains(got, want) || strings.Contains(got, "Go ") {
+			t.Errorf("%s: got %s, want %s", body, got, want)
+		}
+	}
+}
+
 func TestABadBatchWritesNothing(t *testing.T) {
 	m := startOne(t, nil)
 	const put = `{"key":"k","base64":""}`
