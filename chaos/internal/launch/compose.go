@@ -51,14 +51,17 @@ func (composeBackend) accepts() []flagRule {
 
 func (composeBackend) checkFlags(f *Flags) error {
 	var ofRaftd []string
+	var noDocker error
 	if f.Project != "" && f.Client == "" && !f.given("system") {
-		_, ofRaftd = runningRaftd(f.Project)
+		_, ofRaftd, noDocker = runningRaftd(f.Project)
 	}
 	hasAdapter := f.given("system") || slices.Contains(ofRaftd, f.Project)
 
 	switch n, notANumber := strconv.Atoi(f.nodes); {
 	case f.Compose != "" && f.Project != "":
 		return usage("pass either --compose to start a project, or --project to test a running one")
+	case !hasAdapter && noDocker != nil:
+		return noDocker
 	case !hasAdapter && len(ofRaftd) > 0:
 		return usage("--project %s does not run raftd, but %s does; another system needs --client PROGRAM (see %s help client)",
 			f.Project, strings.Join(ofRaftd, " or "), ownname.Command())
@@ -98,7 +101,7 @@ func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 // the images of its nodes in p.project.running.
 func (composeBackend) resolve(p *Plan) (control.Able, error) {
 	if p.Project != "" && p.adapter.name == raftd.name {
-		p.project.running, _ = runningRaftd(p.Project)
+		p.project.running, _, _ = runningRaftd(p.Project) // the run reports a daemon that does not answer
 	}
 
 	backend := compose.Backend{Options: p.project.options()}

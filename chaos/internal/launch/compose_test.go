@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/harness/cluster/docker"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/testenv"
 )
@@ -53,6 +54,15 @@ func TestARunningProjectOfRaftdNeedsNoClient(t *testing.T) {
 		if (err == nil) != isRaftd || f.System != raftd.name {
 			t.Errorf("%s: the system is %q, and the error %v", project, f.System, err)
 		}
+	}
+}
+
+func TestARunningProjectWithoutADaemonReportsThatDockerIsUnavailable(t *testing.T) {
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(testenv.SocketDir(t), "absent.sock"))
+
+	_, err := parsed(t, "default --project raftlab").Plan()
+	if !errors.Is(err, docker.ErrUnavailable) || errors.Is(err, control.ErrOption) {
+		t.Errorf("got the error %v", err)
 	}
 }
 

@@ -203,9 +203,9 @@ func (pr *userProject) useWorkingTree(ctx context.Context, s *setup) (images map
 }
 
 // runningRaftd returns the image of each raftd node in the running project, and the names of all projects that have such nodes.
-func runningRaftd(project string) (images, projects []string) {
-	all, _ := docker.RaftdProjects(context.Background()) // the run reports a daemon that does not answer
-	return all[project], slices.Sorted(maps.Keys(all))
+func runningRaftd(project string) (images, projects []string, err error) {
+	all, err := docker.RaftdProjects(context.Background())
+	return all[project], slices.Sorted(maps.Keys(all)), err
 }
 
 // fitRunning protects the nodes of a running raftd project. In the draft, it replaces each fault that would remove one of them with the
