@@ -117,7 +117,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 
 	s.Lock()
 	defer s.Unlock()
-	s.Summary.FailedOver = s.Summary.FailedOver || o.hasFailedOver()
+	s.Summary.FailedOver = s.Summary.FailedOver || o.Timeline().ShowsFailover(o.Observed)
 	s.charge(&o)
 	s.noteExpense(&o)
 	return &o

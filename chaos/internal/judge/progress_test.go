@@ -337,6 +337,17 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 	}
 }
 
+func TestARunThatShowsAFailoverDoesNotAdviseNoFailover(t *testing.T) {
+	run := healthy(t).inject("crash n1").refuseWrites()
+	run.Services = []string{"sentinel"}
+	run.Observed.Elections = append(run.Observed.Elections, monitoring.Election{At: 99 * time.Second, Node: "n2", Term: 2})
+
+	r, c := run.judged()
+	if c.Verdict != verdict.Unknown || !strings.Contains(c.Reason, "--election") || strings.Contains(r.Text(), "no-failover") {
+		t.Errorf("want UNKNOWN with the advice --election alone, got %+v in\n%s", c, r.Text())
+	}
+}
+
 func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 	const wanted = 10*time.Second + 511*time.Millisecond // half a second before the next acknowledgement
 	hangs := func(r *record.Record) {

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -118,4 +119,10 @@ func (t Timeline) RoundAt(at time.Duration) (during control.Interval, found bool
 		}
 	}
 	return during, plan != nil
+}
+
+// ShowsFailover reports whether a second node became the leader. A command may have appointed it, so a run with one proves nothing.
+func (t Timeline) ShowsFailover(seen monitoring.Observed) bool {
+	isSuccessor := func(e monitoring.Election) bool { return e.Node != seen.Elections[0].Node }
+	return slices.ContainsFunc(seen.Elections, isSuccessor) && len(t.Executions) == 0
 }

@@ -94,7 +94,8 @@ func Exercised(rec *record.Record, model *duty.Model) check.Report {
 	if len(reasons) > 0 {
 		c = c.Inconclusive(strings.Join(reasons, "; "))
 	}
-	if v.fixed && !rec.NoFailover && !model.HoldsElections {
+	replacesLeader := model.HoldsElections || model.Timeline.ShowsFailover(rec.Observed)
+	if v.fixed && !rec.NoFailover && !replacesLeader {
 		c.Reason += declare.FixedLeaderAdvice
 	}
 	return c

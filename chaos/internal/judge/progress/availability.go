@@ -176,6 +176,9 @@ func (a *availability) unlessFailoverUnknown(c check.Report, tolerated []record.
 
 	outage := fmt.Sprintf("no write for %v although a majority was connected", humanize.Duration(owed))
 	c.Lacks(declare.Missing{Why: outage, Field: declare.NoFailover, Value: `"true"`})
+	if a.model.Timeline.ShowsFailover(a.rec.Observed) {
+		return c.Inconclusive(outage + "; the system also failed over in this run, so set --election to make such a stall a failure")
+	}
 	return c.Inconclusive(outage + declare.OutageAdvice)
 }
 

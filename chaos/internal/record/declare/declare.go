@@ -33,8 +33,8 @@ const NoFailover = "no-failover"
 
 // The advice that a single run gives about NoFailover. A hunt leaves it out, because another run may show a failover.
 const (
-	OutageAdvice = "; the lab cannot tell whether this system fails over, so set --election to require a failover; " +
-		"if it does not, add this to x-raftlab: " + NoFailover + `: "true"`
+	OutageAdvice = "; one run cannot tell a stall from a system without failover; if another node should take over, set --election; " +
+		"only if none does by design, add this to x-raftlab, which hides such stalls: " + NoFailover + `: "true"`
 	FixedLeaderAdvice = "; if the system has a fixed leader, use --no-failover (in Go, Pace: harness.Pace{NoFailover: true})"
 )
 
