@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 
@@ -58,6 +59,15 @@ func TestAReplyThatReportsAnInternalErrorIsAFailure(t *testing.T) {
 	ops[1].Error, ops[1].Bug = "500 Internal Server Error", true
 	if c := history.ServerErrors(withHistory(append(ops, ops[1]))); c.Verdict != verdict.Fail || c.Reason != "n3 replied to the delete of key k (operation #2) with the error 500 Internal Server Error (and 1 more)" {
 		t.Errorf("for two server errors, the check returned %+v; want FAIL with the text of the first error and `(and 1 more)`", c)
+	}
+}
+
+func TestABugInAWatchIsNotCalledTheErrorOfANode(t *testing.T) {
+	op := linearizability.Operation{ID: 1, Node: "n1", Kind: calls.Watch, Key: "k", Bug: true, Error: "changes are out of order"}
+
+	c := history.ServerErrors(withHistory([]linearizability.Operation{op}))
+	if want := "the watch of key k (operation #1) shows a bug: changes are out of order"; c.Verdict != verdict.Fail || c.Reason != want {
+		t.Errorf("got %+v, want FAIL with the reason %q", c, want)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/internal/record/records"
+	"raftlab/internal/history/calls"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -68,6 +69,9 @@ func ServerErrors(rec *record.Record) check.Report {
 	describe := func(op linearizability.Operation) string {
 		if op.Trail != nil && op.Trail.IsToBlame {
 			return fmt.Sprintf("%s (operation #%d)", op.Error, op.ID)
+		}
+		if op.Kind == calls.Watch { // the client finds these bugs in a stream, and the cause may be at either end
+			return fmt.Sprintf("the watch of key %s (operation #%d) shows a bug: %s", op.Key, op.ID, op.Error)
 		}
 		return fmt.Sprintf("%s replied to the %s of key %s (operation #%d) with the error %s", rec.AnsweredBy(op), op.Kind, op.Key, op.ID, op.Error)
 	}

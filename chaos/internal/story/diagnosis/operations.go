@@ -72,6 +72,9 @@ func titleOfBug(op operation) string {
 	if op.Trail != nil && op.Trail.IsToBlame {
 		return capital(op.Trail.Library) + " broke its contract: " + humanize.Printable(what)
 	}
+	if op.Kind == calls.Watch {
+		return "A watch shows a bug: " + humanize.Printable(what)
+	}
 	return "A node's reply shows a bug: " + humanize.Printable(what)
 }
 

@@ -78,6 +78,16 @@ func TestAViolationByTheClientNamesTheClient(t *testing.T) {
 	requireTold(t, Explain(run, blaming(run, "", 2)), "The Go client broke its contract: it has listed a after b")
 }
 
+func TestTheTitleOfABugInAWatchBlamesNeitherEnd(t *testing.T) {
+	op := viaLibrary(500)
+	op.Kind = calls.Watch
+	op.Bug = true
+	op.Error = "changes are out of order"
+
+	run := failover(op)
+	requireTold(t, Explain(run, blaming(run, "", 2)), "A watch shows a bug: changes are out of order")
+}
+
 func TestFaultsThatWereOverBeforeTheGuiltyCallTakeOneLine(t *testing.T) {
 	run := failover(viaLibrary(5500, executed(7, "", "")))
 	run = run.with(injected(fault.Pause, "n3", 300, 400))
