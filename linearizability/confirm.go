@@ -115,6 +115,9 @@ func (f *Finding) noteCheckers(keys []KeyReport, noun string) {
 	}
 
 	text := fmt.Sprintf("%d of %s checked by porcupine", checked, plural(len(keys), noun))
+	if f.Verdict == Fail && checked == len(keys) && checked > 1 { // "9 of 9 keys" would read as the number that failed
+		text = fmt.Sprintf("all %s checked by porcupine", plural(checked, noun))
+	}
 	if guided > 0 {
 		text += fmt.Sprintf(" (%d with a proposed order)", guided)
 	}

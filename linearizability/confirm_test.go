@@ -87,7 +87,9 @@ func TestNoProposedOrderMakesPorcupinePassAViolation(t *testing.T) {
 
 func TestAFindingSaysWhichCheckerHasDecided(t *testing.T) {
 	long := legal(rand.New(rand.NewPCG(1, 7)).IntN, shape{operations: 10_000})
+	otherKey := Operation{ID: 99, Process: 99, Client: 99, Kind: Get, Key: "other", Call: 1, Return: 2, Outcome: OK}
 	for want, ops := range map[string][]Operation{
+		"FAIL: all 2 keys checked by porcupine": append(read(t, "stale-read").Operations, otherKey),
 		"FAIL: 1 of 1 key checked by porcupine": read(t, "stale-read").Operations,
 		"PASS: 1 of 1 key checked by porcupine": read(t, "honest-unknown").Operations,
 		"PASS: 0 of 1 key checked by porcupine, 1 by raftlab's own checker alone (over porcupine's budget)": long,

@@ -176,13 +176,13 @@ func (m Missed) String() string {
 	for _, list := range []struct {
 		what string
 		keys []string
-	}{{"acknowledged writes were lost", m.Lost}, {"writes were intact but reads were stale", m.Old}} {
+	}{{"acknowledged writes were lost on", m.Lost}, {"reads were stale on at least", m.Old}} {
 		if n := len(list.keys); n > 0 {
 			keys := fmt.Sprintf("%d keys", n)
 			if n == 1 {
 				keys = "1 key"
 			}
-			text := fmt.Sprintf("%s on %s (%s", list.what, keys, strings.Join(list.keys[:min(n, namedMax)], " "))
+			text := fmt.Sprintf("%s %s (%s", list.what, keys, strings.Join(list.keys[:min(n, namedMax)], " "))
 			if n > namedMax {
 				text += " …"
 			}

@@ -191,7 +191,7 @@ func (r Result) Lines() []string {
 			humanize.Duration(r.Served.LongestGap), r.Served.GapFrom.Seconds(), (r.Served.GapFrom+r.Served.LongestGap).Seconds()))
 	}
 	for _, check := range r.HistoryChecks() {
-		lines = append(lines, "history "+historyOutcome(check))
+		lines = append(lines, "history "+r.historyOutcome(check))
 	}
 
 	lines = append(lines, r.LastLines...)
@@ -222,9 +222,12 @@ func (r Result) HistoryChecks() []Check {
 }
 
 // historyOutcome says whether the history has the property that a check is named after, and what was checked.
-func historyOutcome(c Check) string {
+func (r Result) historyOutcome(c Check) string {
 	outcome := c.Name
+	failing := len(r.Linearizable.Failing())
 	switch {
+	case c.Verdict == Fail && c.Name == "linearizable" && failing > 0:
+		outcome = "not linearizable on " + humanize.Count(failing, "key")
 	case c.Verdict == Fail && c.Name == "linearizable":
 		outcome = "not linearizable"
 	case c.Verdict == Fail:
@@ -236,6 +239,9 @@ func historyOutcome(c Check) string {
 	extent := cmp.Or(c.CheckedBy, c.Looked)
 	if extent == "" {
 		return outcome
+	}
+	if c.Verdict == Fail { // after a colon, the extent would read as that of the violation
+		return outcome + "; " + extent
 	}
 	return outcome + ": " + extent
 }

@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record"
+	"raftlab/linearizability"
 )
 
 func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
@@ -22,8 +23,8 @@ func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 func TestARunSaysWhatHeldInItsHistory(t *testing.T) {
 	for want, c := range map[string]Check{
 		"history strictly serializable: 9 transactions":         {Name: "strictly serializable", Verdict: Pass, Looked: "9 transactions"},
-		"history not linearizable: 1 key checked by porcupine":  {Name: "linearizable", Verdict: Fail, Looked: "more", CheckedBy: "1 key checked by porcupine"},
-		`history violates "one holder at a time": 5 operations`: {Name: "one holder at a time", Verdict: Fail, Looked: "5 operations"},
+		"history not linearizable; 1 key checked by porcupine":  {Name: "linearizable", Verdict: Fail, Looked: "more", CheckedBy: "1 key checked by porcupine"},
+		`history violates "one holder at a time"; 5 operations`: {Name: "one holder at a time", Verdict: Fail, Looked: "5 operations"},
 		`history inconclusive for "keys expire on time"`:        {Name: "keys expire on time", Verdict: Unknown},
 	} {
 		r := Result{Checks: []Check{c, {Name: checklist.LogOrder, Verdict: Nothing}, {Name: checklist.Converged, Verdict: Pass}}}
@@ -31,6 +32,15 @@ func TestARunSaysWhatHeldInItsHistory(t *testing.T) {
 		if !strings.Contains(got, "\n"+want+"\n") || strings.Count(got, "history") != 1 {
 			t.Errorf("want the line %q in\n%s", want, got)
 		}
+	}
+}
+
+func TestAFailedRunCountsTheKeysThatAreNotLinearizable(t *testing.T) {
+	r := Result{Checks: []Check{{Name: "linearizable", Verdict: Fail, CheckedBy: "all 3 keys checked by porcupine"}, {Name: checklist.LogOrder}}}
+	r.Linearizable.Keys = []linearizability.KeyReport{{Verdict: Fail}, {Verdict: Pass}, {Verdict: Fail}}
+
+	if want := "\nhistory not linearizable on 2 keys; all 3 keys checked by porcupine\n"; !strings.Contains(r.Text(), want) {
+		t.Errorf("want the line %q in\n%s", want, r.Text())
 	}
 }
 
