@@ -17,6 +17,11 @@ const anyAPI = `  http: # describe your store's requests, and raftlab init will 
     # voter: members[?@.id=='{name}']
 `
 
+const (
+	anyGRPC  = "  grpc: # raftlab init adds the requests that work, and what the replies mean (see raftlab help client)\n    proto: "
+	noProtos = "[] # without .proto files, the lab uses the server's reflection\n"
+)
+
 // raftdAPI follows node/API.md.
 const raftdAPI = `  http:
     get: GET /v1/kv/{key}
@@ -53,12 +58,12 @@ func (p *Proposal) DescribeGRPC(protos []string) {
 	for _, path := range protos {
 		list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: path})
 	}
-	if len(protos) == 0 {
-		list.LineComment = "without .proto files, the lab uses the server's reflection"
-	}
 	text, _ := yaml.Marshal(&list) // cannot fail for strings
+	if len(protos) == 0 {
+		text = []byte(noProtos)
+	}
 
 	p.Known = false
 	p.Client = ""
-	p.api = "  grpc: # raftlab init adds the requests that work, and what the replies mean (see raftlab help client)\n    proto: " + string(text)
+	p.api = anyGRPC + string(text)
 }

@@ -28,7 +28,8 @@ func IsTemplate(api map[string]string, protos []string) bool {
 	return hasProto && isOwnList && len(api) == 1 || maps.Equal(api, template["http"])
 }
 
-// ReplaceClient gives the section of a compose file the client of the proposal. All other lines of the file stay as they are.
+// ReplaceClient gives the section of a compose file the client of the proposal. All other lines of the file stay as they are, and so do
+// the user's comments.
 func (p Proposal) ReplaceClient(path, client string) error {
 	before, err := os.ReadFile(path)
 	if err != nil {
@@ -49,7 +50,7 @@ func (p Proposal) ReplaceClient(path, client string) error {
 	var after strings.Builder
 	for name, lines := range fieldsOf(string(before)) {
 		if slices.Contains(clientFields, name) {
-			lines = pending
+			lines = ownComments(lines) + pending
 			pending = ""
 		}
 		after.WriteString(lines)
@@ -59,6 +60,17 @@ func (p Proposal) ReplaceClient(path, client string) error {
 		return fmt.Errorf("%s has no x-raftlab section with one field per line; write these fields into it:\n%s", path, &added)
 	}
 	return folder.ReplaceFile(path, []byte(after.String()))
+}
+
+// ownComments returns the comments in a field that are not from a template, each in a line of its own.
+func ownComments(lines string) (own string) {
+	for line := range strings.Lines(lines) {
+		_, comment, hasComment := strings.Cut(line, " #")
+		if hasComment && !strings.Contains(anyAPI+anyGRPC+noProtos+libraryFunctions, "#"+strings.TrimRight(comment, "\r\n")+"\n") {
+			own += "  #" + comment
+		}
+	}
+	return own
 }
 
 // fieldsOf splits a compose file. A field of the section comes with its name and all its lines, and any other line without a name.

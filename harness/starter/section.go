@@ -16,6 +16,8 @@ import (
 // field is the field of a compose file that describes the test: see harness/docs/reference/projects.md.
 const field = "x-raftlab"
 
+const libraryFunctions = "  functions: get,put # add delete, cas and status once the client implements them\n"
+
 // Section returns the text of the field x-raftlab.
 func (p Proposal) Section(client string) string {
 	if p.Application {
@@ -49,7 +51,7 @@ func (p Proposal) Section(client string) string {
 	if k.functions != "" {
 		line("functions", k.functions)
 	} else if p.UsesLibrary {
-		b.WriteString("  functions: get,put # add delete, cas and status once the client implements them\n")
+		b.WriteString(libraryFunctions)
 	}
 	if k.commands != "" {
 		fmt.Fprintf(&b, "  client-commands: %s # for the `command` and `transfer` faults; these act on all of a node's data\n", k.commands)

@@ -95,6 +95,8 @@ func TestProtocolKeepsAnEditedClientAndSaysHowToGoOn(t *testing.T) {
 		{"", "docker-compose.yml", "GET /kv/", "GET /keys/", "client: raftlab-client"},
 		{" --protocol grpc", "docker-compose.yml", "proto: []", "proto: [../api/kv.proto]", "client: raftlab-client"},
 		{" --protocol own", "raftlab-client.go", "fill in the function put", "mine", "delete or rename"},
+		{" --protocol own", "docker-compose.yml", "functions: get,put", "functions: get,put,cas", "get,put,cas"},
+		{" --protocol own", "docker-compose.yml", "go-client: ./raftlab-client.go", "go-client: ./mine", "./mine"},
 	} {
 		clitest.EnterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n"})
 		typed("init --write-only --command ." + c.flags)
@@ -107,5 +109,22 @@ func TestProtocolKeepsAnEditedClientAndSaysHowToGoOn(t *testing.T) {
 		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, c.advice) || fileText(t, c.file) != edited {
 			t.Errorf("after an edit of %s: got %+v", c.file, got)
 		}
+	}
+}
+
+func TestProtocolKeepsOnlyTheUsersCommentsOfATemplate(t *testing.T) {
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM scratch"})
+	typed("init --write-only")
+	edited := strings.Replace(fileText(t, "compose.yaml"), "# role: state", "# role: mine", 1)
+	if err := os.WriteFile("compose.yaml", []byte(edited), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, protocol := range []string{"grpc", "own", "grpc"} {
+		typed("init --write-only --protocol " + protocol)
+	}
+	file := fileText(t, "compose.yaml")
+	if !strings.Contains(file, "\n  # role: mine\n  grpc:") || strings.Contains(file, "# term") {
+		t.Errorf("got the file\n%s", file)
 	}
 }

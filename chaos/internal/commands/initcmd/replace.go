@@ -86,6 +86,16 @@ func uneditedTemplate(f *folder.Folder, protos protoFiles) (path string, err err
 	if !isInits {
 		return "", byField
 	}
+	written := map[string]string{"functions": "get,put"}
+	if language == "go" {
+		written["go-client"] = "./" + starter.Program + ".go"
+	}
+	for _, name := range []string{"functions", "go-client"} {
+		if value := f.Flags[name]; value != "" && value != written[name] {
+			return "", exit.Usage("%s; to get a new template, first delete the line %s: %s from %s", refusal, name, value, f.File())
+		}
+	}
+
 	path = templatePath(f, language)
 	source, err := os.ReadFile(path)
 	switch {
