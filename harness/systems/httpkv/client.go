@@ -97,7 +97,7 @@ func (c *client) execute(ctx context.Context, endpoint string, op linearizabilit
 	}
 	if refused, err := c.register(ctx, endpoint); err != nil {
 		result := attempt.Failed("%v", err)
-		result.Marks.Follower = refused != nil && c.replies.isByFollower("register", *refused)
+		result.Marks.Follower = refused != nil && c.replies.isByFollower("put", *refused) // a registration is a write
 		return result, nil
 	}
 	if c.system.GRPC != nil {

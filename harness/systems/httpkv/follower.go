@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/harness"
 	"raftlab/internal/history/refusal"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -52,12 +53,25 @@ func (t *trial) learnFollower(ctx context.Context, put exchange) {
 			continue
 		}
 
-		// If followers serve reads, one that refuses them is stuck, so the item names its operation. One for a 2xx must stay wide,
-		// or the same refusal of a membership request would pass for an answer.
-		if !refusesReads && !e.reply.status.isPositive() {
-			pattern = string(e.op.Kind) + " " + pattern
+		if refusesReads {
+			t.learn(follower, pattern, e, false)
+			continue
 		}
-		t.learn(follower, pattern, e, false)
+
+		// If followers serve reads, one that refuses them is stuck, so the item names its operation.
+		t.learn(follower, string(e.op.Kind)+" "+pattern, e, false)
+		if e.op.Kind == linearizability.Put && e.reply.status.isPositive() {
+			t.learnForTasks(pattern, e)
+		}
+	}
+}
+
+// learnForTasks declares a refusal with a 2xx for the tasks too. It would pass for an answer to member, which the user may add later.
+func (t *trial) learnForTasks(pattern string, put exchange) {
+	for _, task := range knownTasks {
+		if task == harness.MemberTask || t.store.Tasks[task] != "" {
+			t.learn(follower, string(task)+" "+pattern, put, false)
+		}
 	}
 }
 

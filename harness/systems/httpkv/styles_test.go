@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/internal/testenv"
 	"raftlab/linearizability"
@@ -519,18 +520,38 @@ func TestTheExampleOfAConfirmationQuotesNoReplyThatMayBeARefusal(t *testing.T) {
 
 // A run neither waits for nor reports a node whose final reads have the mark. So a follower that is stuck would pass with it.
 func TestInitDeclaresARefusedReadOnlyIfFollowersRefuseReads(t *testing.T) {
-	for refusedGet, want := range map[string]bool{plain.refused: true, "forward": false} {
-		s := &styledStore{style: style{refusedGet: refusedGet}, data: map[string]string{}, term: 1}
+	for _, st := range []style{
+		{refused: plain.refused}, {refused: plain.refused, refusedGet: "forward"},
+		{refused: "200 not the leader"}, {refused: "200 not the leader", refusedGet: "forward"},
+	} {
+		s := &styledStore{style: st, data: map[string]string{}, term: 1}
 		c := twoNodes{endpoints: map[string]string{"n1": listen(t, s.node(true)), "n2": listen(t, s.node(false))}}
 		store, err := initialised(t.Context(), httpkv.Replies{}, c)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		stuck := listen(t, replying(plain.refused))
+		stuck := listen(t, replying(st.refused))
 		got := store.DoAt(t.Context(), stuck, linearizability.Operation{Kind: linearizability.Get, Key: "k"}, time.Minute)
-		if got.Marks.Follower != want {
-			t.Errorf("followers answer reads with %q, and init declared %q: a refused read has the marks %+v", refusedGet, store.Replies.Follower, got.Marks)
+		if got.Marks.Follower != (st.refusedGet == "") {
+			t.Errorf("followers answer reads with %q, and init declared %q: a refused read has the marks %+v",
+				cmp.Or(st.refusedGet, st.refused), store.Replies.Follower, got.Marks)
 		}
+	}
+}
+
+func TestARefusalWithA2xxIsNoAnswerToAMemberRequestThatIsAddedAfterInit(t *testing.T) {
+	s := &styledStore{style: style{refused: "200 not the leader", refusedGet: "forward"}, data: map[string]string{}, term: 1}
+	c := twoNodes{endpoints: map[string]string{"n1": listen(t, s.node(true)), "n2": listen(t, s.node(false))}}
+	store, err := initialised(t.Context(), httpkv.Replies{}, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	store.Tasks = map[harness.Task]string{harness.MemberTask: "POST /member/{name}"}
+	admin, _ := harness.Capability[harness.Administrator](store)
+	err = admin.Perform(t.Context(), c, harness.MemberTask, "n2", "n1")
+	if !strings.Contains(fmt.Sprint(err), "status 200 not the leader") {
+		t.Errorf("init declared %q, and the task member returned %v", store.Replies.Follower, err)
 	}
 }
