@@ -86,3 +86,29 @@ x-raftlab:
 		}
 	}
 }
+
+func TestAProtoFileThatIsFixedAfterInitNeedsNoFlag(t *testing.T) {
+	for _, first := range []string{"init --write-only", "init --write-only --protocol grpc"} {
+		invalid := strings.Replace(storeProto, "= 1;", "= 1", 1)
+		clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM scratch", "kv.proto": invalid})
+		said := typed(first).stdout
+		if err := os.WriteFile("kv.proto", []byte(storeProto), 0o644); err != nil {
+			t.Fatal(err)
+		}
+
+		got := typed("init --write-only")
+		file := fileText(t, "compose.yaml")
+		if !strings.Contains(said, "syntax error") || got.code != verdict.ExitPass || !strings.Contains(file, "proto: [kv.proto]") {
+			t.Errorf("%s said %s; then got %+v and the file\n%s", first, said, got, file)
+		}
+	}
+}
+
+func TestProtocolReplacesTheGuessFromAnInvalidProtoFile(t *testing.T) {
+	clitest.EnterFiles(t, map[string]string{"compose.yaml": initcmd.ExampleCluster, "Dockerfile": "FROM scratch", "raft.proto": peersProto + "{"})
+	typed("init --write-only")
+
+	if got := typed("init --protocol http"); !strings.Contains(got.stdout, "describe your store's requests under http") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -61,9 +61,14 @@ func (o *options) chooseClient(stdout io.Writer, p *starter.Proposal, main strin
 		}
 	}
 
+	if o.protocol == "" && protos.mayBeStore && !o.hasLanguage && !p.Known {
+		o.protocol = "grpc"
+		fmt.Fprintln(stdout, "found   a service in an invalid .proto file; if clients use another protocol than gRPC, pass --protocol")
+	}
+
 	if o.describesGRPC() {
 		for _, err := range protos.invalid {
-			fmt.Fprintf(stdout, "review  %v\n", err)
+			fmt.Fprintf(stdout, "review  %v; if clients need this file, fix it and check that proto lists it\n", err)
 		}
 		p.DescribeGRPC(protos.paths)
 		return nil

@@ -2,10 +2,10 @@ package initcmd
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +21,10 @@ type protoFiles struct {
 	paths   []string // relative to the compose file
 	isStore bool     // they seem to have a put and a get
 	invalid []error
+
+	// mayBeStore means that no valid file has the store's service, but an invalid one may. It is among the paths, so runs name its
+	// mistake until the user has fixed it.
+	mayBeStore bool
 }
 
 // findProtos looks in the directory of the compose file, in the build context of a node, and then in the module or repository around them.
@@ -66,25 +70,37 @@ func protosBelow(root string) (paths []string) {
 	return paths
 }
 
+var rpcLine = regexp.MustCompile(`\brpc\s+\w+\s*\(`)
+
 // readProtos parses .proto files. It leaves out a file without a service, and a second copy of one.
 func readProtos(dir string, paths []string) (found protoFiles) {
 	var all grpc.Schema
+	var unreadServices []string
 	for _, path := range paths {
+		relative, _ := filepath.Rel(dir, path) // both paths are absolute
+		relative = filepath.ToSlash(relative)
 		schema, err := grpc.ReadFiles(path)
 		if err != nil && !errors.Is(err, grpc.ErrNoService) {
-			found.invalid = append(found.invalid, fmt.Errorf("init skipped a .proto file: %w", err))
+			found.invalid = append(found.invalid, err)
+			text, _ := os.ReadFile(path) // err has the reason
+			if rpcLine.Match(text) {
+				unreadServices = append(unreadServices, relative)
+			}
 		}
 
 		added := sets.Filter(schema, func(m grpc.Method) bool {
 			return !slices.ContainsFunc(all, func(other grpc.Method) bool { return other.FullName() == m.FullName() })
 		})
 		if len(added) > 0 {
-			relative, _ := filepath.Rel(dir, path) // both paths are absolute
-			found.paths = append(found.paths, filepath.ToSlash(relative))
+			found.paths = append(found.paths, relative)
 			all = append(all, added...)
 		}
 	}
 
 	found.isStore = len(guess.Requests(all, linearizability.Put)) > 0 && len(guess.Requests(all, linearizability.Get)) > 0
+	found.mayBeStore = !found.isStore && len(unreadServices) > 0
+	if found.mayBeStore {
+		found.paths = append(found.paths, unreadServices...)
+	}
 	return found
 }
