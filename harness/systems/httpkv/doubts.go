@@ -82,7 +82,7 @@ func (in *interpreter) noteOutcome(kind linearizability.Kind, it item, got reply
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.confirmsEmpty = d.confirmsEmpty || it.written == emptySuccess.written
+	d.confirmsEmpty = d.confirmsEmpty || it.isDefault
 	mayHideLoss := got.status.isPositive()
 	if kind == linearizability.Get {
 		mayHideLoss = in.mayMeanMissing(got.status)

@@ -491,3 +491,12 @@ func TestAnInvalidRegularExpressionIsRefused(t *testing.T) {
 		t.Errorf("got the error %v", err)
 	}
 }
+
+func TestTheDefaultConfirmationOfGRPCIsInItsOwnWords(t *testing.T) {
+	p := startGRPC(t, grpcStyles["plain errors"])
+
+	got := p.initialise(t).DoAt(t.Context(), p.cluster.endpoints["n1"], operation(linearizability.Put), time.Minute)
+	if got.Exchange.Line != "confirmed: OK with an empty message (the default)" {
+		t.Errorf("got %+v", got.Exchange)
+	}
+}

@@ -48,6 +48,7 @@ type item struct {
 	text      string         // of `has`
 	has       *regexp.Regexp // nil for a bare status
 	lacks     []*regexp.Regexp
+	isDefault bool // it stands for an empty success, which needs no item
 }
 
 var itemForm = regexp.MustCompile(`(?s)^(?:(get|put|delete|cas|add|remove|member|learner|transfer) )?(\w+)( .+)?$`)

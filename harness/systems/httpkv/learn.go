@@ -150,7 +150,7 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 		return notServed(o.exchange)
 	}
 
-	isDeclared := it.meaning != undeclared && it.written != emptySuccess.written
+	isDeclared := it.meaning != undeclared && !it.isDefault
 	if isDeclared && o.isOptional && it.meaning.in(operation) != confirmed {
 		return nil
 	}

@@ -87,9 +87,6 @@ func (r *Replies) items(m meaning) []string {
 	}[m]
 }
 
-// emptySuccess is the item of a reply that needs none.
-var emptySuccess = item{meaning: confirmed, written: "any 2xx with an empty body (the default)"}
-
 // interpreter gives replies their meaning. Each trial has one of its own, to which it adds what it learns.
 type interpreter struct {
 	store     *System
@@ -143,7 +140,8 @@ func (in *interpreter) match(operation string, got reply) (item, error) {
 	}
 
 	if found.meaning == undeclared && got.isSuccess() && got.isEmpty() {
-		return emptySuccess, nil
+		written := in.store.example("any 2xx with an empty body", "OK with an empty message") + " (the default)"
+		return item{meaning: confirmed, written: written, isDefault: true}, nil
 	}
 	return found, nil
 }
