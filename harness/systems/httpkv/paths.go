@@ -52,6 +52,18 @@ func parseExpression(path string) (*regexp.Regexp, error) {
 	return expression, nil
 }
 
+// groupAdvice returns what to change in a regular expression without a group, and an empty string for any other path.
+func groupAdvice(path string) string {
+	if !isExpression(path) {
+		return ""
+	}
+	expression, err := parseExpression(path)
+	if err != nil || expression.NumSubexp() > 0 {
+		return ""
+	}
+	return path + " has no group, so it selects its whole match; put parentheses around the part to select"
+}
+
 func checkPath(path string) (err error) {
 	if isExpression(path) {
 		_, err = parseExpression(path)

@@ -452,3 +452,25 @@ func TestTryDoesNotBlameARequestThatADeposedLeaderRefuses(t *testing.T) {
 		t.Errorf("got the error %v", err)
 	}
 }
+
+func TestTrySaysThatARegularExpressionLacksItsGroup(t *testing.T) {
+	for field, paths := range map[string]httpkv.Paths{
+		"value": {Value: `/value=\S+/`}, "role": {Value: `/value=(\S+)/`, Role: `/state=\w+/`, Term: `/\d+/`},
+	} {
+		t.Run(field, func(t *testing.T) {
+			t.Parallel()
+			s := &styledStore{style: style{found: "200 value={value}"}, data: map[string]string{}, term: 1}
+			routes := http.NewServeMux()
+			routes.Handle("/kv/", s.node(true))
+			routes.Handle("/status", replying("200 state=leader term=1"))
+			node := listen(t, routes.ServeHTTP)
+			store := fitting()
+			store.Paths = paths
+
+			_, err := store.Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
+			if !strings.Contains(fmt.Sprint(err), field+": ") || !strings.Contains(fmt.Sprint(err), "has no group") {
+				t.Errorf("got the error %v", err)
+			}
+		})
+	}
+}

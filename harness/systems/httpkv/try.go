@@ -334,6 +334,10 @@ func (t *trial) findValue() error {
 	}
 
 	if _, decoded := t.valueIn(got); decoded != t.put.op.Value {
+		advice := groupAdvice(t.valuePath)
+		if advice != "" && decoded != "" {
+			return t.store.wrong("value", "got %q instead of %s: %s · %s", shown(decoded), t.put.op.Value, advice, t.read)
+		}
 		return t.store.wrong("value", "%s is neither the whole body nor a JSON string in the declared encoding; "+
 			"select it with a /regular expression/, or use a client program (%s init --language) · %s", t.put.op.Value, ownname.Command(), t.read)
 	}
@@ -462,6 +466,9 @@ func (t *trial) tryStatus(ctx context.Context) (err error) {
 	return err
 }
 
+// hasLabel matches a text such as state=leader, which is more than a role or its code.
+var hasLabel = regexp.MustCompile(`[\s:=]`)
+
 // askStatuses returns nil if a node is the leader, and each path is in the status of some node.
 func (t *trial) askStatuses(ctx context.Context) error {
 	s := t.store
@@ -497,8 +504,11 @@ func (t *trial) askStatuses(ctx context.Context) error {
 		}
 	}
 	if !slices.Contains(roles, "leader") && (t.isThorough || slices.ContainsFunc(roles, isUnknownRole)) {
-		return s.wrong("role", "the nodes report the roles %q, and none is the leader; if these are codes, add a line such as "+
-			"roles: {follower: 0, candidate: 1, leader: 2} · %s", roles, sample)
+		advice := "if these are codes, add a line such as roles: {follower: 0, candidate: 1, leader: 2}"
+		if slices.ContainsFunc(roles, hasLabel.MatchString) {
+			advice = cmp.Or(groupAdvice(s.Paths.Role), advice)
+		}
+		return s.wrong("role", "the nodes report the roles %q, and none is the leader; %s · %s", roles, advice, sample)
 	}
 	return nil
 }
