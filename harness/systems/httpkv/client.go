@@ -50,6 +50,8 @@ type client struct {
 	// The value of {client} is the ID that the store has assigned, or else the number.
 	assignedID string
 	number     int64
+
+	mayBeForgotten bool // the store has refused the last operation, perhaps because it no longer knows assignedID
 }
 
 func (s *System) newClient(sender *attempt.Sender, replies *interpreter) *client {
@@ -76,7 +78,8 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 		return attempt.Failed("%v", err)
 	}
 
-	result, _ := c.execute(ctx, endpoint, op, redirectsMax)
+	result, got := c.execute(ctx, endpoint, op, redirectsMax)
+	c.mayBeForgotten = got != nil && result.Outcome != linearizability.OK && !result.Marks.Follower
 	return result
 }
 

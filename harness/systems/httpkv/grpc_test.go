@@ -500,3 +500,22 @@ func TestTheDefaultConfirmationOfGRPCIsInItsOwnWords(t *testing.T) {
 		t.Errorf("got %+v", got.Exchange)
 	}
 }
+
+func TestAClientRegistersAgainAfterTheStoreHasForgottenIt(t *testing.T) {
+	p := startGRPC(t, grpcStyles["the operation in a string, and registered clients"])
+	client, _ := p.initialise(t).Dial("n1", func(context.Context) (string, error) { return p.cluster.endpoints["n1"], nil })
+	defer client.Close()
+	put := func() linearizability.Outcome { return client.Do(t.Context(), operation(linearizability.Put)).Outcome }
+
+	put()
+	p.mu.Lock()
+	clear(p.latest)
+	p.mu.Unlock()
+
+	got := []linearizability.Outcome{put(), put(), put()}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.Equal(got, []linearizability.Outcome{linearizability.Unknown, linearizability.OK, linearizability.OK}) || len(p.latest) != 1 {
+		t.Errorf("got the outcomes %v and the sessions %v", got, p.latest)
+	}
+}

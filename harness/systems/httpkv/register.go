@@ -11,10 +11,13 @@ import (
 // noClientID has what a refusal leaves at the path of the ID.
 var noClientID = []string{"", "0", "-1"}
 
-// register sends System.Register, unless the client has its ID. It returns a reply without an ID beside the error.
+// register sends System.Register, unless the client has an ID that works. It returns a reply without an ID beside the error.
+//
+// No item says that a session has expired, so the client renews its ID after any refusal but a follower's. That is safe, because it never
+// repeats an operation. If the renewal fails, it keeps the old ID, so that it still tests a node that can't commit a registration.
 func (c *client) register(ctx context.Context, endpoint string) (refused *reply, err error) {
 	s := c.system
-	if s.Register == "" || c.assignedID != "" {
+	if s.Register == "" || c.assignedID != "" && !c.mayBeForgotten {
 		return nil, nil
 	}
 
@@ -22,14 +25,16 @@ func (c *client) register(ctx context.Context, endpoint string) (refused *reply,
 	r := form.fill("{id}", s.formatID(s.nextID()))
 	got, err := s.ask(ctx, endpoint, form, r, s.header(form))
 	if err != nil {
-		return nil, fmt.Errorf("the client has no ID yet: %v", err)
+		return nil, fmt.Errorf("the client couldn't register: %v", err)
 	}
 
 	id, _ := parseDocument(got.body).text(s.Paths.ClientID)
-	if !got.isSuccess() || slices.Contains(noClientID, id) {
+	if got.isSuccess() && !slices.Contains(noClientID, id) {
+		c.assignedID = id
+	}
+	if c.assignedID == "" {
 		return got, fmt.Errorf("the client has no ID yet: %s: %s", r, got)
 	}
-	c.assignedID = id
 	return nil, nil
 }
 
