@@ -13,7 +13,7 @@ import (
 var update bool
 
 var (
-	consoleBlock = regexp.MustCompile("(?s)```console\n.*?```")
+	codeBlock = regexp.MustCompile("(?s)```.*?```")
 	// typedCommand captures a command of a console block, and the output that the page shows for it.
 	typedCommand = regexp.MustCompile("(?m)^\\$ (.*)\n((?:[^$`\n].*\n|\n)*)")
 )
@@ -23,13 +23,9 @@ const readersDirectory = "/home/me/raftlab"
 
 // FollowTutorial types each command of a page after the prefix, and returns the exit codes. Apart from its figures, the page must show
 // what the commands print. With -update, a test that passes writes their output into the page instead.
-func FollowTutorial(t *testing.T, path, dir, prefix string) (codes []int) {
+// Unless it is nil, `edit` gets each other code block when the reader reaches it.
+func FollowTutorial(t *testing.T, path, dir, prefix string, edit func(block string)) (codes []int) {
 	t.Helper()
-	page, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	follow := func(step string) string {
 		parts := typedCommand.FindStringSubmatch(step)
 		line, shown := parts[1], parts[2]
@@ -45,9 +41,27 @@ func FollowTutorial(t *testing.T, path, dir, prefix string) (codes []int) {
 		}
 		return "$ " + line + "\n" + current
 	}
-	renewed := consoleBlock.ReplaceAllStringFunc(string(page), func(block string) string {
-		return typedCommand.ReplaceAllStringFunc(block, follow)
+
+	renewPage(t, path, func(block string) string {
+		if strings.HasPrefix(block, "```console\n") {
+			return typedCommand.ReplaceAllStringFunc(block, follow)
+		}
+		if edit != nil {
+			edit(block)
+		}
+		return block
 	})
+	return codes
+}
+
+// renewPage passes each code block of a page to `renew`. With -update, a test that passes writes the results into the page.
+func renewPage(t *testing.T, path string, renew func(block string) string) {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	renewed := codeBlock.ReplaceAllStringFunc(string(page), renew)
 
 	t.Cleanup(func() { // the caller first checks the exit codes
 		if !update || t.Failed() {
@@ -57,5 +71,4 @@ func FollowTutorial(t *testing.T, path, dir, prefix string) (codes []int) {
 			t.Error(err)
 		}
 	})
-	return codes
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,18 +13,8 @@ import (
 	"raftlab/internal/testenv"
 )
 
-// tutorialStep matches a block of the tutorial on changing raftd: its kind, the path or the command in its first line, and the rest.
-var tutorialStep = regexp.MustCompile("(?s)```(go|diff|console)\n(?://|---|\\$) ([^\n]+)\n(.*?)```")
-
-func changeTutorial(t *testing.T) (steps [][]string) {
-	t.Helper()
-	page, err := os.ReadFile("../../../../harness/docs/tutorials/change-raftd.md")
-	steps = tutorialStep.FindAllStringSubmatch(string(page), -1)
-	if len(steps) == 0 || 2*len(steps) != strings.Count(string(page), "```") {
-		t.Fatalf("only %d blocks of the page are steps (error: %v)", len(steps), err)
-	}
-	return steps
-}
+// fileBlock captures the kind of a block that changes a file, the path in its first line, and the rest.
+var fileBlock = regexp.MustCompile("(?s)^```(go|diff)\n(?://|---) ([^\n]+)\n(.*)```$")
 
 // copyOfClone returns a copy of the source, which a test may edit.
 func copyOfClone(t *testing.T) string {
@@ -56,28 +47,28 @@ func applyDiff(t *testing.T, dir, name, diff string) {
 	e2e.WriteFiles(t, dir, map[string]string{name: strings.Replace(string(text), before, after, 1)})
 }
 
-func TestTheTutorialOnChangingRaftdFailsAndThenPasses(t *testing.T) {
+func TestTheTutorialOnChangingRaftdFindsAndFixesItsBug(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
 
 	dir := copyOfClone(t)
-	verdicts := regexp.MustCompile(`want PASS, got FAIL: \w+|(?m)^ok\b`)
-	for _, step := range changeTutorial(t) {
-		kind, subject, body := step[1], step[2], step[3]
-		switch kind {
-		case "go":
-			e2e.WriteFiles(t, dir, map[string]string{subject: body})
-		case "diff":
-			applyDiff(t, dir, subject, body)
-		case "console":
-			output, _ := e2e.Shell(t, dir, "env TMPDIR="+t.TempDir()+" "+subject)
-			t.Logf("$ %s\n%s", subject, output)
-
-			want := verdicts.FindString(body)
-			if want == "" || verdicts.FindString(output) != want {
-				t.Fatalf("the output lacks the verdict of the page, %q", want)
-			}
+	edit := func(block string) {
+		parts := fileBlock.FindStringSubmatch(block)
+		if parts == nil {
+			t.Fatalf("this block is neither a command, a file nor a diff:\n%s", block)
 		}
+
+		kind, name, body := parts[1], parts[2], parts[3]
+		if kind == "diff" {
+			applyDiff(t, dir, name, body)
+		} else {
+			e2e.WriteFiles(t, dir, map[string]string{name: body})
+		}
+	}
+
+	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/change-raftd.md", dir, "env TMPDIR="+t.TempDir()+" ", edit)
+	if want := []int{1, 0}; !slices.Equal(codes, want) {
+		t.Errorf("before and after the fix, go test exits with %v, want %v", codes, want)
 	}
 }

@@ -38,7 +38,7 @@ func TestTheApplicationTutorialFindsRepeatsAndFixesItsBug(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/application.md", tutorialFolder(t), "")
+	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/application.md", tutorialFolder(t), "", nil)
 	if want := []int{verdict.ExitFail, 0, verdict.ExitFail, 0, verdict.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
 	}

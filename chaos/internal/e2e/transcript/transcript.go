@@ -17,7 +17,11 @@ var (
 	// figure matches a number, a duration such as 1m12s, or a hash.
 	figure = regexp.MustCompile(`\b[0-9a-f]{12,}\b|\d(,\d|[\d.hmµns])*`)
 	// labelled captures the first word of a line, after its time. A line that continues another is indented further, and doesn't match.
-	labelled = regexp.MustCompile(`^(?: {0,7}\d[\d.hms]*s  )?(\S+)`)
+	// The label of a failure in `go test` is its verdict.
+	labelled = regexp.MustCompile(`^(?: {0,7}\d[\d.hms]*s  | {4}\w+\.go:\d+: want \w+, got )?(\S+)`)
+	// wrongCount captures the words that a counter's violation always has. In real time, timing decides whether it also names the node that
+	// served the read, a single addition to blame, further violations, or other failed checks.
+	wrongCount = regexp.MustCompile(`(?m)(FAIL: counter: read) \(.*?\)(.*?)(?:(?:, as if|;| ·) .*)?$`)
 	// waiting matches the lines that only a slow machine prints.
 	waiting = regexp.MustCompile(`(?m)^(?: *\d[\d.hms]*s  )?(compiling|still) .*\n`)
 )
@@ -44,10 +48,14 @@ func entriesOf(text string) (all []entry) {
 	return all
 }
 
-// Alike reports whether two texts differ at most in their figures and their spacing.
+// Alike reports whether two texts differ at most in their figures, their spacing, and the clauses that depend on timing.
 func Alike(a, b string) bool {
-	words := func(text string) []string { return strings.Fields(figure.ReplaceAllString(text, "N")) }
-	return slices.Equal(words(a), words(b))
+	return slices.Equal(steadyWords(a), steadyWords(b))
+}
+
+func steadyWords(text string) []string {
+	text = wrongCount.ReplaceAllString(text, "$1$2")
+	return strings.Fields(figure.ReplaceAllString(text, "N"))
 }
 
 // Renew returns the passages of `output` that correspond to those of `shown`. It fails if the output lacks one of them.

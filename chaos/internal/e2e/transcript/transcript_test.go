@@ -1,6 +1,9 @@
 package transcript
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 const output = `run     default
 compiling raftd; later runs only recompile what changed
@@ -63,5 +66,44 @@ func TestOnlyFiguresAndSpacingMayDiffer(t *testing.T) {
 	}
 	if Alike(shown, "  9.5s  n1 has hash ef7262400b4e3955 after 1,277 reads in 1.2ms") {
 		t.Error("another word does not count as a difference")
+	}
+}
+
+const (
+	lostUpdate = "    add_test.go:13: want PASS, got FAIL: counter: read (#7 at n2) returned 94, but the acknowledged additions give at least 96"
+	shownTest  = "...\n" + lostUpdate + ", as if add 2 (#6 at n3) were missing; violations: 169\n...\n"
+)
+
+// failedTest returns the output of a `go test` that fails with this line.
+func failedTest(line string) string {
+	return "--- FAIL: TestAdd (40.12s)\n    chaostest.go:249: leader n1\n" + line + "\n        report: /tmp/report.html\nFAIL\n"
+}
+
+func TestAFailureOfGoTestIsRenewedWithoutTheLogAroundIt(t *testing.T) {
+	if got, err := Renew(shownTest, failedTest(lostUpdate)); got != "...\n"+lostUpdate+"\n...\n" || err != nil {
+		t.Errorf("got the error %v and\n%s", err, got)
+	}
+}
+
+func TestAnotherVerdictDoesNotRenewAFailureOfGoTest(t *testing.T) {
+	if got, err := Renew(shownTest, failedTest("    add_test.go:13: want PASS, got UNKNOWN: too few operations")); err == nil {
+		t.Errorf("got\n%s", got)
+	}
+}
+
+func TestOnlyTheClausesOfAWrongCountThatDependOnTimingMayDiffer(t *testing.T) {
+	for line, want := range map[string]bool{
+		lostUpdate:                     true,
+		lostUpdate + "; violations: 2": true,
+		lostUpdate + " · log order: a": true,
+		lostUpdate + ", as if add 2 (#6 at n3, served by n1) were missing": true,
+
+		strings.Replace(lostUpdate, "n2", "n2, served by n1", 1): true,
+		strings.Replace(lostUpdate, "at least", "at most", 1):    false,
+		strings.Replace(lostUpdate, "counter", "progress", 1):    false,
+	} {
+		if Alike(shownTest, "...\n"+line+"\n...\n") != want {
+			t.Errorf("want alike = %t for\n%s", want, line)
+		}
 	}
 }

@@ -53,7 +53,7 @@ func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
 	dir := linkedClone(t)
 	e2e.WriteFiles(t, dir, map[string]string{"mine.txt": string(schedule[1])})
 
-	codes := e2e.FollowTutorial(t, path, dir, withoutEngine)
+	codes := e2e.FollowTutorial(t, path, dir, withoutEngine, nil)
 	if want := []int{verdict.ExitPass, verdict.ExitPass, verdict.ExitFail}; !slices.Equal(codes, want) {
 		t.Errorf("the scenario, the schedule and the planted bug exit with %v, want %v", codes, want)
 	}
@@ -75,7 +75,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine)
+	codes := e2e.FollowTutorial(t, "../../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, nil)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })
 	if !slices.Equal(failures, []int{verdict.ExitFail, verdict.ExitFail}) {
