@@ -68,11 +68,10 @@ func ParseTarget(s string) (Target, error) {
 	}
 	names := strings.Split(s, ",")
 	for i, name := range names {
-		known := !strings.ContainsAny(name, "*[") && len(suggest.Words(name, humanize.Strings(Targets))) > 0
-		if !NodeName.MatchString(name) && (known || !rolePattern.MatchString(name)) {
+		if !NodeName.MatchString(name) && (resemblesTarget(name) || !rolePattern.MatchString(name)) {
 			hint := suggest.Hint(s, humanize.Strings(Targets),
 				"use "+humanize.List(Targets)+", nodes such as n1,n3, or services such as db*")
-			if known && rolePattern.MatchString(name) {
+			if resemblesTarget(name) && rolePattern.MatchString(name) {
 				hint += fmt.Sprintf(" (a service with this name is [%s]%s)", name[:1], name[1:])
 			}
 			return "", fmt.Errorf("unknown %w %q; %s", ErrTarget, s, hint)
@@ -82,6 +81,11 @@ func ParseTarget(s string) (Target, error) {
 		}
 	}
 	return Target(s), nil
+}
+
+// resemblesTarget reports whether a name may be a misspelling of one of Targets.
+func resemblesTarget(name string) bool {
+	return !strings.ContainsAny(name, "*[") && len(suggest.Words(name, humanize.Strings(Targets))) > 0
 }
 
 // View is the state of the cluster from which Resolve selects nodes.
