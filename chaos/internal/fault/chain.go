@@ -39,7 +39,7 @@ func init() {
 			if f.Target != All {
 				return fmt.Errorf("a plan picks its own nodes; omit the target %s", f.Target)
 			}
-			_, err := parsePlan(f.Word("plan"))
+			_, err := recentPlans.parse(f.Word("plan"))
 			return err
 		},
 		New: func() Action { return &chained{} },

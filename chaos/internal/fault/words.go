@@ -119,7 +119,7 @@ func (f Fault) Plan() chain.Plan {
 	if f.Kind != Chain {
 		return nil
 	}
-	plan, _ := parsePlan(f.Word("plan")) // Check reports the error
+	plan, _ := recentPlans.parse(f.Word("plan")) // Check reports the error
 	return plan
 }
 

@@ -16,7 +16,12 @@ type Item []Word
 
 // Has reports whether the item has one of the words.
 func (i Item) Has(words ...Word) bool {
-	return slices.ContainsFunc(i, func(w Word) bool { return slices.Contains(words, w) })
+	for _, word := range words {
+		if slices.Contains(i, word) {
+			return true
+		}
+	}
+	return false
 }
 
 // CutsOffLeader reports whether a reign ends with the isolation of its leader. It doesn't if the leader belongs to the next majority.
@@ -53,7 +58,7 @@ func parseItem(text string) (item Item, _ error) {
 		return whole, step.check()
 	}
 
-	if len(whole.among(Steps)) > 0 && len(whole.Meanings()) == 0 {
+	if explains(Steps, Word(text)) && len(whole.Meanings()) == 0 {
 		return nil, fmt.Errorf("this action needs a node, as in %s:b", text)
 	}
 
@@ -70,14 +75,20 @@ func parseItem(text string) (item Item, _ error) {
 
 // checkWord returns an error with a suggestion unless the table has the word.
 func checkWord(word string, allowed []Meaning) error {
+	if explains(allowed, Word(word)) {
+		return nil
+	}
+
 	var names []string
 	for _, m := range allowed {
 		names = append(names, string(m.Word))
 	}
-	if slices.Contains(names, word) {
-		return nil
-	}
 	return fmt.Errorf("%q is not allowed here; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
+}
+
+// explains reports whether the table has a row for the word.
+func explains(table []Meaning, word Word) bool {
+	return slices.ContainsFunc(table, func(m Meaning) bool { return m.Word == word })
 }
 
 // alternatives are sets of words of which an item can have only one.
@@ -106,6 +117,15 @@ func (i Item) check() error {
 	return nil
 }
 
+// Clone returns a plan that shares nothing with p.
+func (p Plan) Clone() Plan {
+	clone := slices.Clone(p)
+	for n, item := range clone {
+		clone[n] = slices.Clone(item)
+	}
+	return clone
+}
+
 func (p Plan) String() string {
 	var text strings.Builder
 	for _, item := range p {
@@ -123,7 +143,7 @@ func (i Item) Meanings() []Meaning {
 	if step, ok := i.Step(); ok {
 		return step.meanings()
 	}
-	return i.among(slices.Concat(Lengths, Additions))
+	return append(i.among(Lengths), i.among(Additions)...)
 }
 
 // among returns the rows of a table that explain these words.

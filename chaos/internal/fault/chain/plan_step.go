@@ -45,7 +45,7 @@ func (i Item) Step() (Step, bool) {
 // NamesType reports whether the step names a fault type rather than one of Steps. Only package fault can then validate it.
 func (s Step) NamesType() bool {
 	isWritten := !Item{"", TheShared, TheRest}.Has(s.Node)
-	return isWritten && len(Item{s.Does}.among(Steps)) == 0
+	return isWritten && !explains(Steps, s.Does)
 }
 
 // peer returns the name after the @ of a command or a link, or else the leader's.

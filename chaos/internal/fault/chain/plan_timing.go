@@ -44,6 +44,10 @@ func (s Step) timings() []Meaning {
 
 // readParams parses the timing of a step, and leaves all other or invalid parameters in s.Params.
 func (s *Step) readParams(params string) {
+	if params == "" {
+		return
+	}
+
 	var others []string
 	for param := range strings.SplitSeq(params, "+") {
 		name, value, _ := strings.Cut(param, "=")
