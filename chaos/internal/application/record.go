@@ -328,13 +328,3 @@ func (i Invariant) Brief() string {
 
 // Advice says where a user learns how to check data.
 var Advice = "No data was checked. `" + ownname.Command() + " help applications` shows how to add a load and invariants."
-
-// Example is the part of x-raftlab with which a user lets the lab check data.
-const Example = `load:        # again and again; $RAFTLAB_ID is unique each time
-  api: ./buy.sh
-always:      # during the run and at its end; any output is a violation
-  charged once:
-    db: psql -Atc "select order_id from charges group by 1 having count(*) > 1"
-eventually:  # after each fault, while the load pauses
-  paid orders ship:
-    db: psql -Atc "select id from orders where state = 'paid'"`

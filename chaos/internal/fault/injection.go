@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
@@ -117,12 +116,6 @@ func (r Record) Name() string {
 		return fmt.Sprintf("%s of %s in %s", Chain, humanize.Count(len(plan), "action"), humanize.Count(len(plan.StormStarts()), "storm"))
 	}
 	return cmp.Or(r.Text, r.Fault.String())
-}
-
-// Kind returns the type of the fault, which is the first word of its name.
-func (r Record) Kind() string {
-	kind, _, _ := strings.Cut(r.Name(), " ")
-	return kind
 }
 
 // Done returns false if the lab skipped the fault.

@@ -80,9 +80,6 @@ func (g *Generator) addShortRounds(v *Value) {
 	}
 }
 
-// HasShortRounds reports whether some have not begun.
-func (g *Generator) HasShortRounds() bool { return len(g.short) > 0 }
-
 // queue has rounds that wait for a run.
 type queue []choice
 

@@ -112,7 +112,6 @@ func (d *stormDraft) drawMembers() (items []string) {
 		return nil
 	}
 
-	d.storms++
 	for _, step := range s.steps {
 		items = append(items, step.String())
 	}

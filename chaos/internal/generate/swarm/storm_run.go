@@ -26,7 +26,6 @@ type stormDraft struct {
 	load     schedule.Load
 	spares   int  // the new nodes that are left
 	rejoins  bool // a removed node may return with its data
-	storms   int
 
 	// The state of one round.
 	chosen  map[stormRole][]string // spellings, each as often as its weight says
@@ -168,7 +167,6 @@ func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string 
 		}
 		items = append(items, d.drawStorm()...)
 		items = append(items, d.drawCalm()...)
-		d.storms++
 	}
 	return strings.Join(items, ",")
 }
