@@ -31,7 +31,7 @@ func drawable(supports func(fault.Fault) error) (faults []fault.Fault, cannot []
 				name = string(t.Kind)
 			}
 			if err := reasons[f.String()]; err != nil {
-				left[humanize.Error(err)] = sets.Union(left[humanize.Error(err)], []string{name})
+				left[humanize.Error(err)] = sets.With(left[humanize.Error(err)], name)
 			}
 		}
 	}

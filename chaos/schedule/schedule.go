@@ -263,7 +263,7 @@ func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedul
 	fitted.Events = slices.DeleteFunc(slices.Clone(s.Events), func(e Event) bool {
 		_, err := s.fits(e.Fault, members, services, members[:min(1, len(members))])
 		if err != nil {
-			cannot = sets.Union(cannot, []string{fmt.Sprintf("%s: %v", humanize.Fault(e.Fault.String()), err)})
+			cannot = sets.With(cannot, fmt.Sprintf("%s: %v", humanize.Fault(e.Fault.String()), err))
 		}
 		return err != nil
 	})

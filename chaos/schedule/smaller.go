@@ -136,7 +136,7 @@ func earlierHalf(c Candidate) []Candidate {
 func withoutTypes(c Candidate) (smaller []Candidate) {
 	var kinds []fault.Kind
 	for _, e := range c.Schedule.Events {
-		kinds = sets.Union(kinds, []fault.Kind{e.Fault.Kind})
+		kinds = sets.With(kinds, e.Fault.Kind)
 	}
 	for _, kind := range kinds {
 		smaller = append(smaller, c.without(func(_ int, e Event) bool { return e.Fault.Kind == kind }))

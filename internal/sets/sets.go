@@ -19,6 +19,12 @@ func Except[T comparable](a, b []T) []T {
 	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return slices.Contains(b, x) })
 }
 
+// With returns the elements of a, and then x unless a contains it.
+func With[T comparable](a []T, x T) []T { return Union(a, []T{x}) }
+
+// Without returns the elements of a other than x.
+func Without[T comparable](a []T, x T) []T { return Except(a, []T{x}) }
+
 // Intersect returns the elements of a that b contains too.
 func Intersect[T comparable](a, b []T) []T {
 	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return !slices.Contains(b, x) })

@@ -102,7 +102,7 @@ func (c Command) String() string {
 // LoadServices returns the services beside which a load runs.
 func LoadServices(load []Command) (services []string) {
 	for _, c := range load {
-		services = sets.Union(services, []string{c.Service})
+		services = sets.With(services, c.Service)
 	}
 	return services
 }

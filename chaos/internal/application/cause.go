@@ -116,7 +116,7 @@ func (r *Record) Struck(checks []string, faults []fault.Record) (services []stri
 		for _, f := range blamed[name] {
 			for _, c := range r.Containers {
 				if slices.Contains(f.Nodes, c.Name) {
-					services = sets.Union(services, []string{c.Service})
+					services = sets.With(services, c.Service)
 				}
 			}
 		}

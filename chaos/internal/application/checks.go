@@ -45,14 +45,14 @@ const withoutCrash = " does not crash with "
 func (r *Record) CrashChecks() (names []string) {
 	for _, t := range r.Troubles() {
 		if t.Crash != "" {
-			names = sets.Union(names, []string{t.Check()})
+			names = sets.With(names, t.Check())
 		}
 	}
 
 	service, _, isCrash := strings.Cut(r.Regression.Check, withoutCrash)
 	isJob := func(name string) bool { return name == service || strings.HasPrefix(name, service+"-") }
 	if isCrash && (slices.Contains(r.Services(), service) || slices.ContainsFunc(r.Jobs, isJob)) {
-		names = sets.Union(names, []string{r.Regression.Check})
+		names = sets.With(names, r.Regression.Check)
 	}
 	return names
 }
@@ -62,7 +62,7 @@ func CoveredBy(name string, load []Command) []string {
 	checks := []string{name}
 	for _, c := range load {
 		if name == (Trouble{Service: c.Service, Symptom: LoadFails}).Check() {
-			checks = sets.Union(checks, []string{LoadCheck(c, load).Check()})
+			checks = sets.With(checks, LoadCheck(c, load).Check())
 		}
 	}
 	return checks

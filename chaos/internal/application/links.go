@@ -171,7 +171,7 @@ func (r *Record) FailedChecks() []string {
 func (r *Record) violatedChecks() (checks []string) {
 	for _, c := range r.SecondCopies {
 		if FailsStop(c) {
-			checks = sets.Union(checks, []string{StopCheck(c.Service)})
+			checks = sets.With(checks, StopCheck(c.Service))
 		}
 	}
 	for _, i := range r.Invariants {
@@ -184,7 +184,7 @@ func (r *Record) violatedChecks() (checks []string) {
 		_, follows := r.Origin(t)
 		isSeen := t.Symptom != Unseen && t.Symptom != Paused
 		if isSeen && !r.Usual(t) && !follows {
-			checks = sets.Union(checks, []string{t.Check()})
+			checks = sets.With(checks, t.Check())
 		}
 	}
 	return checks
@@ -197,7 +197,7 @@ func (b *Baseline) LoadLinks() (links []Link) {
 	}
 	for _, step := range b.Steps.All() {
 		if step.Sender == steps.Load {
-			links = sets.Union(links, []Link{{Client: steps.Load, Server: step.Receiver}})
+			links = sets.With(links, Link{Client: steps.Load, Server: step.Receiver})
 		}
 	}
 	return links

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/sets"
 )
 
 // Record is what the lab has seen of an application. Its times have the same zero point as those of the history.
@@ -236,9 +237,7 @@ type LogLine struct {
 // Services returns the names of the services that have containers.
 func (r *Record) Services() (names []string) {
 	for _, c := range r.Containers {
-		if !slices.Contains(names, c.Service) {
-			names = append(names, c.Service)
-		}
+		names = sets.With(names, c.Service)
 	}
 	return names
 }

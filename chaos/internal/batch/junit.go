@@ -27,9 +27,9 @@ func (t Table) junit(w io.Writer, out string) error {
 		suite.Cases = append(suite.Cases, c)
 		suite.Took += row.Elapsed
 
-		places = sets.Union(places, []string{row.Where})
+		places = sets.With(places, row.Where)
 		if version := row.Versions["raftlab"]; version != "" {
-			versions = sets.Union(versions, []string{version})
+			versions = sets.With(versions, version)
 		}
 	}
 

@@ -39,7 +39,7 @@ func (r *routes) note(line []byte) {
 	case "lab: routes":
 		r.registered = sets.Union(r.registered, logged.Routes)
 	case "lab: first request":
-		r.sent = sets.Union(r.sent, []string{logged.Route})
+		r.sent = sets.With(r.sent, logged.Route)
 	}
 }
 

@@ -142,7 +142,7 @@ func (t Table) reasonLines() (lines []string) {
 	for _, rows := range Table(sets.Filter(t, needsReason)).byReason() {
 		var names []string
 		for _, row := range rows {
-			names = sets.Union(names, []string{t.nameOf(row)})
+			names = sets.With(names, t.nameOf(row))
 		}
 		first := rows[0]
 		text := humanize.List(names) + ": " + humanize.ShortenWords(first.title(), reasonMax)

@@ -139,7 +139,7 @@ func (t Table) runGroups() (groups []runGroup) {
 		if len(t.systems()) > 1 {
 			parts = append(parts, row.Subject)
 		}
-		return strings.Join(sets.Except(parts, []string{none}), " · ")
+		return strings.Join(sets.Without(parts, none), " · ")
 	}
 
 	described := map[string]bool{}

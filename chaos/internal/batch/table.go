@@ -70,7 +70,7 @@ func (t Table) cases() []Table {
 
 func (t Table) systems() (names []string) {
 	for _, row := range t {
-		names = sets.Union(names, []string{row.Subject})
+		names = sets.With(names, row.Subject)
 	}
 	return names
 }
@@ -100,7 +100,7 @@ func (t Table) figures() (sum figures) {
 	for _, row := range t {
 		for _, f := range row.Timeline().Injections {
 			if f.Evidence.Outcome == fault.Verified {
-				sum.faultKinds = sets.Union(sum.faultKinds, []string{flat.Kind(f)})
+				sum.faultKinds = sets.With(sum.faultKinds, flat.Kind(f))
 				sum.faults++
 			}
 		}

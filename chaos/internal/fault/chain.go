@@ -72,7 +72,7 @@ func usesOfPlan(f Fault, s harness.System) (all []control.Ability, lacking error
 		all = sets.Union(all, abilities)
 		lacking = cmp.Or(err, lacking)
 		if step.AtDisk() {
-			all = sets.Union(all, []control.Ability{control.StopAtCalls})
+			all = sets.With(all, control.StopAtCalls)
 		}
 	}
 
@@ -170,7 +170,7 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 		switch {
 		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):
 		case part.Evidence.Outcome != Unmet:
-			f.missing = sets.Union(f.missing, []string{problem})
+			f.missing = sets.With(f.missing, problem)
 		case isStorm && len(proven) > 0:
 		case atGate && len(proven) > 0 && isCutWithoutChance(part):
 		case !slices.Contains(proven, kind) && !slices.Contains(reported, kind):

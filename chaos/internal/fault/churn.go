@@ -219,7 +219,7 @@ func (c *churn) complete(ctx context.Context, i *Injection, change *operator.Cha
 		change.TriesMin = 1
 	}
 
-	witnesses := sets.Except(control.Names(i.Cluster), []string{change.Node})
+	witnesses := sets.Without(control.Names(i.Cluster), change.Node)
 	if i.Fault.Kind != Add && i.Fault.Kind != Replace { // the other targets are removed or down
 		witnesses = sets.Except(witnesses, i.Nodes)
 	}

@@ -153,7 +153,7 @@ func (c *command) count(done Execution, err error, late bool) {
 	e := c.results[done.Name]
 	if err == nil {
 		e.ok++
-		e.at = sets.Union(e.at, []string{done.Node})
+		e.at = sets.With(e.at, done.Node)
 		c.longest = max(c.longest, done.To-done.From)
 		return
 	}

@@ -119,7 +119,7 @@ func (m *memory) Observe(ctx context.Context, i *Injection) error {
 			return err
 		}
 		if now = m.add(node, now); !now.Killed.IsZero() {
-			i.Effect.Down = sets.Union(i.Effect.Down, []string{node})
+			i.Effect.Down = sets.With(i.Effect.Down, node)
 		}
 		return nil
 	})

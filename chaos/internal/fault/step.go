@@ -173,7 +173,7 @@ func (a *atStep) undo(ctx context.Context, container string, call func(context.C
 
 	err := call(ctx, container)
 	if err == nil {
-		a.stopped = sets.Except(a.stopped, []string{container})
+		a.stopped = sets.Without(a.stopped, container)
 	}
 	return err
 }

@@ -174,7 +174,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		if v.Leader == "" {
 			return nil, fmt.Errorf("%w %s: there is no leader, so the followers are unknown", ErrTarget, t)
 		}
-		return pick(t, sets.Except(free, []string{v.Leader}), 1, rng)
+		return pick(t, sets.Without(free, v.Leader), 1, rng)
 	}
 
 	chosen, err := t.named(v, rng)
@@ -211,7 +211,7 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 
 		chosen := []string{v.Leader}
 		// Add a follower only if the other nodes are still a majority.
-		others := sets.Except(v.free(), []string{v.Leader})
+		others := sets.Without(v.free(), v.Leader)
 		majorityStays := (len(v.Members)-1)/2-len(v.Lost) > 1
 		if t == LeaderMinority && majorityStays && len(others) > 0 {
 			chosen = append(chosen, others[rng.IntN(len(others))])

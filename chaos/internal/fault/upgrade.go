@@ -273,7 +273,7 @@ func logSizes(ctx context.Context, c harness.Cluster) map[string]int {
 // the heal reports it.
 func (u *upgrade) Heal(ctx context.Context, i *Injection) error {
 	others := *i
-	others.Nodes = sets.Except(i.Nodes, []string{u.dead})
+	others.Nodes = sets.Without(i.Nodes, u.dead)
 	return startEnded(ctx, &others)
 }
 

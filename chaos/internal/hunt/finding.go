@@ -38,7 +38,7 @@ func FaultsOf(run schedule.Schedule) (names []string) {
 		if hitsMajority && e.Fault.Kind.Type().Impact.StopsProcess() {
 			name += findings.OfMajority
 		}
-		names = sets.Union(names, []string{name})
+		names = sets.With(names, name)
 	}
 
 	slices.Sort(names)
@@ -49,7 +49,7 @@ func FaultsOf(run schedule.Schedule) (names []string) {
 func KindsOf(run schedule.Schedule) (kinds []string) {
 	for _, e := range run.Events {
 		if !swarm.Background(e) {
-			kinds = sets.Union(kinds, []string{string(e.Fault.Kind)})
+			kinds = sets.With(kinds, string(e.Fault.Kind))
 		}
 	}
 	return kinds

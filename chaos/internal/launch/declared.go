@@ -37,8 +37,8 @@ func (s *Settings) isTyped(name string) bool { return slices.Contains(strings.Fi
 
 // NoteTyped records that the command line has changed a setting.
 func (s *Settings) NoteTyped(flag string) {
-	s.Typed = strings.Join(sets.Union(strings.Fields(s.Typed), []string{flag}), " ")
-	s.Declared = strings.Join(sets.Except(strings.Fields(s.Declared), []string{flag}), " ")
+	s.Typed = strings.Join(sets.With(strings.Fields(s.Typed), flag), " ")
+	s.Declared = strings.Join(sets.Without(strings.Fields(s.Declared), flag), " ")
 }
 
 // AddToNodes adds the values of --node-args and --node-env to the settings of a stored run. A new environment variable replaces an old one

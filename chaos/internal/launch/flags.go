@@ -244,7 +244,7 @@ func (f Flags) defaultFaults() (string, error) {
 
 	var faults []string
 	for _, e := range p.Schedule.Events {
-		faults = sets.Union(faults, []string{humanize.Fault(e.Fault.String())})
+		faults = sets.With(faults, humanize.Fault(e.Fault.String()))
 	}
 	return strings.Join(faults, ","), nil
 }

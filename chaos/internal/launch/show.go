@@ -110,7 +110,7 @@ func (p *Plan) Intent() []string {
 
 	var faults []string
 	for _, e := range p.Schedule.Events {
-		faults = sets.Union(faults, []string{humanize.Fault(e.Fault.String())})
+		faults = sets.With(faults, humanize.Fault(e.Fault.String()))
 	}
 	injects := "inject no faults into the running project " + p.Project
 	if len(faults) > 0 {

@@ -57,7 +57,7 @@ func (w watched) knownChecks(load []application.Command, s schedule.Schedule) (r
 	findings, err := w.project.knownFindings()
 
 	for _, f := range findings {
-		checks := sets.Except(application.CoveredBy(f.Check, load), []string{s.Check})
+		checks := sets.Without(application.CoveredBy(f.Check, load), s.Check)
 		switch {
 		case f.Expired(time.Now()) || !slices.ContainsFunc(s.Entries, f.Lists):
 		case f.OnlyHit():

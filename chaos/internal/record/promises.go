@@ -63,9 +63,9 @@ func ofLinks(cut []control.Link, running []string) (promises []liveness.Promise)
 		switch {
 		case !slices.Contains(running, l.From) || !slices.Contains(running, l.To):
 		case !slices.Contains(cut, control.Link{From: l.To, To: l.From}):
-			promises = sets.Union(promises, []liveness.Promise{liveness.AsymmetricPartitions})
+			promises = sets.With(promises, liveness.AsymmetricPartitions)
 		case slices.ContainsFunc(running, bridges):
-			promises = sets.Union(promises, []liveness.Promise{liveness.PartialPartitions})
+			promises = sets.With(promises, liveness.PartialPartitions)
 		}
 	}
 	return promises

@@ -136,7 +136,7 @@ func declaredFunctions(system harness.System) []string {
 
 	names := humanize.Strings(harness.Kinds(system))
 	if _, hasStatus := harness.Capability[*program.LeaderSystem](system); hasStatus {
-		names = sets.Union(names, []string{"status"})
+		names = sets.With(names, "status")
 	}
 	return names
 }

@@ -136,7 +136,7 @@ func (c *container) ceasedAsks(m moment) (all []suspicion) {
 
 		text := fmt.Sprintf("no longer sends %s to %s, as it does repeatedly without faults; "+
 			"if this is scheduled work, add an `eventually` invariant to check it", ask.Message, ask.Server)
-		all = sets.Union(all, []suspicion{{Container: c.name, Text: text}}) // several shapes have one name
+		all = sets.With(all, suspicion{Container: c.name, Text: text}) // several shapes have one name
 	}
 	return all
 }

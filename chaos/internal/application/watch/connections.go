@@ -262,7 +262,7 @@ func (f fleet) lostClients(c *container, t application.Trouble) (services []stri
 			callsByItself := habit.Server == c.service && habit.Every > 0 && !habit.Loaded
 			last := client.linkOf(habit).usage(habit).last
 			if callsByItself && c.polled.Sub(last) > silenceMax(habit.Every) {
-				services = sets.Union(services, []string{client.service})
+				services = sets.With(services, client.service)
 			}
 		}
 	}

@@ -150,7 +150,7 @@ func (rc *recoverer) watchTroubles(ctx context.Context, troubles []*trouble, a w
 func overtimeFor(system *application.System, troubles []*trouble, undone []*invariant) time.Duration {
 	var checks []string
 	for _, t := range troubles {
-		checks = sets.Union(checks, []string{t.Check()})
+		checks = sets.With(checks, t.Check())
 	}
 	for _, i := range undone {
 		checks = append(checks, i.Name)

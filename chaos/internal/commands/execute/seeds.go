@@ -116,7 +116,7 @@ func (g *guard) enough(row batch.Row) bool {
 	fmt.Fprintf(g.stdout, "%sseed %d %s   %s\n", console.Indent, row.Plan.Schedule.Seed, outcome, row.Dir)
 
 	for _, need := range retest.Unmet(row.Result, g.needs) {
-		g.unmet = sets.Union(g.unmet, []string{"`" + need.String() + "`"})
+		g.unmet = sets.With(g.unmet, "`"+need.String()+"`")
 	}
 
 	warnings := sets.Union(g.shown.Warnings, row.Warnings)

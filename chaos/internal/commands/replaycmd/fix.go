@@ -410,7 +410,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 		console.PrintStory(x.stdout, result, further)
 	}
 	for _, s := range further {
-		x.others = sets.Union(x.others, []string{s.Identity()})
+		x.others = sets.With(x.others, s.Identity())
 	}
 	return false
 }

@@ -129,7 +129,7 @@ func newStarter(runs string) (*Starter, error) {
 	names := []string{"default"} // the form selects the first
 	for _, s := range scenarios.Runnable() {
 		if !s.OnlyVirtual() {
-			names = sets.Union(names, []string{s.Name})
+			names = sets.With(names, s.Name)
 		}
 	}
 

@@ -39,7 +39,7 @@ func RunShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) ba
 func announceBatch(ctx context.Context, stdout io.Writer, requests []batch.Request) {
 	var systems, intent []string
 	for _, r := range requests {
-		systems = sets.Union(systems, []string{r.Tested()})
+		systems = sets.With(systems, r.Tested())
 		intent = sets.Union(intent, r.Plan.Intent())
 	}
 

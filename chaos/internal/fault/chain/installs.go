@@ -22,7 +22,7 @@ func (i *installs) expect(follower string, snapshot uint64) { i.expected[followe
 // note reads a status of any node.
 func (i *installs) note(node string, status harness.Status) {
 	if status.Role == "leader" && i.expected[node] == 0 {
-		i.offered = sets.Union(i.offered, []uint64{status.Snapshot})
+		i.offered = sets.With(i.offered, status.Snapshot)
 	}
 	if status.Snapshot >= i.expected[node] && slices.Contains(i.offered, status.Snapshot) {
 		delete(i.expected, node)

@@ -90,7 +90,7 @@ func (n *network) isolate(ctx context.Context, word Word, nodes ...string) {
 // addCut adds a cut, which takes effect at the next applyCuts. It also closes the links that openLink has opened for the node.
 func (n *network) addCut(added cut) {
 	n.linked = slices.DeleteFunc(n.linked, touching(added.node))
-	n.cuts = sets.Union(n.cuts, []cut{added})
+	n.cuts = sets.With(n.cuts, added)
 }
 
 // removeCuts heals the cuts that match.

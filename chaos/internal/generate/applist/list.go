@@ -137,7 +137,7 @@ func (l *List) extend() []ledger.Entry {
 func (l *List) allows(e ledger.Entry) bool {
 	why := l.refuses(e)
 	if why != "" {
-		l.refused[why] = sets.Union(l.refused[why], []string{e.Fault})
+		l.refused[why] = sets.With(l.refused[why], e.Fault)
 	}
 	return why == ""
 }
@@ -282,7 +282,7 @@ func (l *List) Gaps() (gaps []scope.Gap) {
 func (l *List) Kinds() (kinds []fault.Kind) {
 	for _, entry := range l.Entries {
 		for _, e := range entry.Events {
-			kinds = sets.Union(kinds, []fault.Kind{e.Fault.Kind})
+			kinds = sets.With(kinds, e.Fault.Kind)
 		}
 	}
 	slices.Sort(kinds)
@@ -293,7 +293,7 @@ func (l *List) Kinds() (kinds []fault.Kind) {
 func (l *List) Faults() (names []string) {
 	for _, e := range l.Entries {
 		name, _, _ := strings.Cut(e.Fault, " ") // one that --faults spells out may have parameters
-		names = sets.Union(names, []string{name})
+		names = sets.With(names, name)
 	}
 	return names
 }

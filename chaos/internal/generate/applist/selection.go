@@ -76,7 +76,7 @@ func (l *List) servicesOf(target fault.Target) (services []string) {
 		for _, name := range target.Names() {
 			matches, _ := path.Match(name, c.Name) // an invalid pattern matches nothing
 			if matches {
-				services = sets.Union(services, []string{c.Service})
+				services = sets.With(services, c.Service)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (l *List) names(text string, e ledger.Entry) bool {
 
 func (l *List) refusesFault(f fault.Fault) string {
 	// An application has no majority that it could lose.
-	exceptions := scope.Exceptions(sets.Except(l.subject.NotPromised, []string{promise.MajorityRestarts}))
+	exceptions := scope.Exceptions(sets.Without(l.subject.NotPromised, promise.MajorityRestarts))
 	word := exceptions.Excludes(f, len(l.Known.Containers))
 
 	var stopped []string

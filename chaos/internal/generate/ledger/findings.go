@@ -19,7 +19,7 @@ type Finding struct {
 func (l *Ledger) Findings() (all []Finding) {
 	var checks []string
 	for _, c := range l.cases {
-		checks = sets.Union(checks, []string{c.Check})
+		checks = sets.With(checks, c.Check)
 	}
 
 	for _, check := range checks {

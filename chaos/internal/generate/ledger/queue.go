@@ -141,7 +141,7 @@ func (l *Ledger) waiting(a *account) Waiting {
 // Lanes returns those of the entries, in their order.
 func Lanes(queue []Waiting) (lanes []string) {
 	for _, w := range queue {
-		lanes = sets.Union(lanes, []string{w.Lane})
+		lanes = sets.With(lanes, w.Lane)
 	}
 	return lanes
 }

@@ -168,7 +168,7 @@ func (s Scenario) Kinds() []fault.Kind { return s.kindsAt(Cluster{}) }
 
 func (s Scenario) kindsAt(c Cluster) (kinds []fault.Kind) {
 	for _, f := range s.Schedule(0, c).Planned() {
-		kinds = sets.Union(kinds, []fault.Kind{f.Kind})
+		kinds = sets.With(kinds, f.Kind)
 	}
 	return kinds
 }

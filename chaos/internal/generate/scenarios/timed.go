@@ -23,7 +23,7 @@ func subjectOfTimed(s schedule.Scenario) string {
 
 	var subjects []string
 	for _, event := range drawn.Events {
-		subjects = sets.Union(subjects, []string{subjectOfFault(event.Fault.Kind)})
+		subjects = sets.With(subjects, subjectOfFault(event.Fault.Kind))
 	}
 	if len(subjects) != 1 {
 		return "general"

@@ -21,7 +21,7 @@ func (d *draft) chooseAbsence() fault.Fault {
 		return fault.Fault{}
 	}
 
-	nodes := sets.Except(d.nodes, []string{d.fixedNode})
+	nodes := sets.Without(d.nodes, d.fixedNode)
 	d.variety.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	minority := nodes[:(len(d.nodes)-1)/2]
 	slices.Sort(minority)

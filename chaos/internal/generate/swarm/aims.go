@@ -68,7 +68,7 @@ func (s *Space) nextState(seed uint64) State {
 
 // hasOwnCommands reports whether runs have a command whose work no round interrupts.
 func (s *Space) hasOwnCommands() bool {
-	return s.clusters[0].has(fault.Command) && len(sets.Except(s.Commands, []string{string(operator.Snapshot)})) > 0
+	return s.clusters[0].has(fault.Command) && len(sets.Without(s.Commands, string(operator.Snapshot))) > 0
 }
 
 // nextAim returns the type of faults that a timed run must have. Beside storms, this is one that they lack, or a dangerous one.

@@ -162,7 +162,7 @@ func (d *draft) kinds() []fault.Kind { return kindsOf(d.chosen()) }
 
 func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
 	for _, f := range faults {
-		kinds = sets.Union(kinds, []fault.Kind{f.Kind})
+		kinds = sets.With(kinds, f.Kind)
 	}
 	return kinds
 }

@@ -79,7 +79,7 @@ func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault
 		if why == "" {
 			continue
 		}
-		note := func(what string) { leftOut[why] = sets.Union(leftOut[why], []string{string(f.Kind) + what}) }
+		note := func(what string) { leftOut[why] = sets.With(leftOut[why], string(f.Kind)+what) }
 
 		params := paramsBeyond(f, possible)
 		unpromised := s.NotPromised.Excludes(f, len(nodes)) != ""

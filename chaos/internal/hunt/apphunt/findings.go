@@ -101,7 +101,7 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 
 	for _, t := range o.Application.Troubles() {
 		if t.Check() == failed.Check {
-			f.Troubles = sets.Union(f.Troubles, []string{string(t.Symptom)})
+			f.Troubles = sets.With(f.Troubles, string(t.Symptom))
 		}
 	}
 	hunt.Narrate(&f, symptoms)

@@ -156,7 +156,7 @@ func isPrompt(check string, blamed []string, begun []begunEntry, seen *applicati
 // blameDamage returns the entries that may have done a damage, the last one first.
 func blameDamage(d application.Damage, begun []begunEntry, o *hunt.Outcome) (names []string) {
 	for _, e := range entriesOf(o.Application.CausesOf(d, o.Faults), begun) {
-		names = sets.Union(names, []string{e.Name()})
+		names = sets.With(names, e.Name())
 	}
 	return names
 }
@@ -238,7 +238,7 @@ func blame(check string, begun []begunEntry, o *hunt.Outcome) (names []string) {
 		return slices.ContainsFunc(o.Application.Troubles(), isHit)
 	})
 	for _, e := range slices.Concat(reached, blamed) {
-		names = sets.Union(names, []string{e.Name()})
+		names = sets.With(names, e.Name())
 	}
 	return names
 }

@@ -56,5 +56,5 @@ func (t *Table) UncoveredLines() []string {
 		}
 		lines = append(lines, advice, strings.Join(t.Reservations, "; "))
 	}
-	return sets.Except(append(lines, t.unlisted()), []string{""})
+	return sets.Without(append(lines, t.unlisted()), "")
 }

@@ -76,8 +76,8 @@ func gridOf(cells []huntlist.Cell, order []string, anchorOf func(huntlist.Cell) 
 	var targets, faults []string
 	for _, c := range cells {
 		shown[place{c.Target, c.Fault}] = document.Cell{Text: c.Sign(), Class: c.Class(), Anchor: anchorOf(c)}
-		targets = sets.Union(targets, []string{c.Target})
-		faults = sets.Union(faults, []string{c.Fault})
+		targets = sets.With(targets, c.Target)
+		faults = sets.With(faults, c.Fault)
 	}
 
 	grid := document.Table{Head: append([]string{""}, faults...), Grid: true}

@@ -95,7 +95,7 @@ func (f Failure) EndIn(r verdict.Result) time.Duration {
 func Commands(t record.Timeline, until time.Duration) (names []string) {
 	for _, e := range slices.Backward(t.Executions) {
 		if until == 0 || e.From <= until {
-			names = sets.Union(names, []string{e.Name})
+			names = sets.With(names, e.Name)
 		}
 	}
 	return names

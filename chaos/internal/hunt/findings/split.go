@@ -137,7 +137,7 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		isKindOfWhole := symptom.Kind == "" && symptom.Exit == nil && other.Kind != "" && other.Check.Name == symptom.Check.Name
 		if isKindOfWhole {
 			name, _ := s.nameOf(other, all, damage)
-			ofKinds = sets.Union(ofKinds, []string{name})
+			ofKinds = sets.With(ofKinds, name)
 		}
 	}
 	exists := func(name string) bool { return s.Find(name) != nil }

@@ -135,7 +135,7 @@ func (l *List) Join(shard List) {
 	l.Stopped = sets.Union(l.Stopped, shard.Stopped)
 	l.Unfinished = sets.Union(l.Unfinished, shard.Unfinished)
 	if len(shard.Rest()) > 0 {
-		l.Unfinished = sets.Union(l.Unfinished, []string{cmp.Or(shard.Shard, "1/1")})
+		l.Unfinished = sets.With(l.Unfinished, cmp.Or(shard.Shard, "1/1"))
 	}
 
 	for _, f := range shard.Known {

@@ -82,7 +82,7 @@ var commands = []fault.Kind{fault.Leave, fault.Replace, fault.Transfer}
 func provenParts(f fault.Record, until time.Duration) (kinds []fault.Kind) {
 	for _, part := range f.Parts {
 		if part.Evidence.Outcome == fault.Verified && !isAfter(part.From, until) && !slices.Contains(commands, part.Fault.Kind) {
-			kinds = sets.Union(kinds, []fault.Kind{part.Fault.Kind})
+			kinds = sets.With(kinds, part.Fault.Kind)
 		}
 	}
 	return kinds

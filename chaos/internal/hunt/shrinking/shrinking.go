@@ -227,7 +227,7 @@ func (s *Search) dropAllFaults(ctx context.Context) error {
 
 	for _, setting := range s.Smallest.Schedule.Settings {
 		c = s.Smallest
-		c.Schedule.Settings = sets.Except(c.Schedule.Settings, []string{setting})
+		c.Schedule.Settings = sets.Without(c.Schedule.Settings, setting)
 		if _, err := s.run(ctx, c); err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func (l *Scenarios) knownClause() string {
 	var weaker, classes []string
 	for _, f := range l.Known {
 		if f.Runs > 0 && acceptsClass(f) {
-			classes = sets.Union(classes, []string{strconv.Quote(f.Check)})
+			classes = sets.With(classes, strconv.Quote(f.Check))
 		}
 		weaker = sets.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
 	}

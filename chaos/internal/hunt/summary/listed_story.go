@@ -102,7 +102,7 @@ func (f *Finding) listedEvidence() string {
 	}
 
 	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())
-	return strings.Join(sets.Except(sentences, []string{""}), " ")
+	return strings.Join(sets.Without(sentences, ""), " ")
 }
 
 // AfterEntries ends a sentence about a failure.

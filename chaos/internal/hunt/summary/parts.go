@@ -114,7 +114,7 @@ func (s *Summary) leaveOut() bool {
 		s.Undecided = unexcused
 	case len(unexcused) > 1: // one of them decides the verdict
 		s.Undecided = unexcused[:len(unexcused)-1]
-	case len(s.Gaps)+len(s.NotChecked)+len(sets.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached)+len(s.Excuses) > 0:
+	case len(s.Gaps)+len(s.NotChecked)+len(sets.Without(s.Limits, limitsLeftOut))+len(s.Unreached)+len(s.Excuses) > 0:
 		s.Excuses = nil
 		s.Gaps = nil
 		s.NotChecked = nil

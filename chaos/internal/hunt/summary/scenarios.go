@@ -172,7 +172,7 @@ func subjectOf(c huntlist.Cell) string {
 // subjects returns those of the list, in its order.
 func (l *Scenarios) subjects() (subjects []string) {
 	for _, c := range l.Cells {
-		subjects = sets.Union(subjects, []string{subjectOf(c)})
+		subjects = sets.With(subjects, subjectOf(c))
 	}
 	return subjects
 }

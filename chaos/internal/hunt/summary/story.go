@@ -121,7 +121,7 @@ func (f *Finding) Evidence() string {
 
 	seen := fmt.Sprintf("First seen after %v; seen in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
 	sentences := slices.Concat([]string{seen, "It " + f.Repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
-	return strings.Join(sets.Except(sentences, []string{""}), " ")
+	return strings.Join(sets.Without(sentences, ""), " ")
 }
 
 // standing says why a finding counts or does not count. It is empty if the repetitions say it all.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"raftlab/internal/sets"
 )
 
 // Result is what a survey has learned. Its settings are empty where those of the section are right, or where it does not know better.
@@ -67,9 +69,7 @@ func (s *Survey) conclude() Result {
 		}
 
 		nodes = append(nodes, c)
-		if !slices.Contains(names, c.service) {
-			names = append(names, c.service)
-		}
+		names = sets.With(names, c.service)
 		if c.failsOver != "" && r.FailsOver == "" {
 			r.FailsOver = fmt.Sprintf("%s says: %s", c.name, c.failsOver)
 		}

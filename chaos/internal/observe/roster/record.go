@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // Standing is the place of a node in the Raft configuration.
@@ -75,11 +76,9 @@ func (r Record) With(nodes []string, standings ...Standing) []string {
 
 // Apply returns the voters after the changes, given those before them.
 func (r Record) Apply(voters []string) []string {
-	nodes := slices.Clone(voters)
+	nodes := voters
 	for _, c := range r {
-		if !slices.Contains(nodes, c.Node) {
-			nodes = append(nodes, c.Node)
-		}
+		nodes = sets.With(nodes, c.Node)
 	}
 	return r.With(nodes, Voter)
 }

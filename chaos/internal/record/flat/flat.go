@@ -68,15 +68,15 @@ func Kind(f fault.Record) string {
 func PlannedKinds(f fault.Fault) (kinds []string) {
 	for _, part := range f.Planned() {
 		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands
-			kinds = sets.Union(kinds, []string{humanize.Fault(string(part.Kind))})
+			kinds = sets.With(kinds, humanize.Fault(string(part.Kind)))
 		}
 	}
 	for _, step := range f.Plan().Actions() {
 		switch {
 		case step.NamesType():
-			kinds = sets.Union(kinds, []string{humanize.Fault(string(step.Does))})
+			kinds = sets.With(kinds, humanize.Fault(string(step.Does)))
 		case command(step.Does) != "":
-			kinds = sets.Union(kinds, []string{command(step.Does)})
+			kinds = sets.With(kinds, command(step.Does))
 		}
 	}
 	return kinds

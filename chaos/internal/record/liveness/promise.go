@@ -59,7 +59,7 @@ func NamedBy(faults ...fault.Fault) (promises []Promise) {
 
 func withNames(promises []Promise, names []string) []Promise {
 	for _, name := range names {
-		promises = sets.Union(promises, []Promise{Promise(name)})
+		promises = sets.With(promises, Promise(name))
 	}
 	return promises
 }

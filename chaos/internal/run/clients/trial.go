@@ -43,6 +43,6 @@ func (d *Driver) recordTrial(node string, op linearizability.Operation, send fun
 	}
 
 	if op.Kind != linearizability.Get && result.Outcome == linearizability.OK {
-		d.TrialKeys = sets.Union(d.TrialKeys, []string{op.Key})
+		d.TrialKeys = sets.With(d.TrialKeys, op.Key)
 	}
 }

@@ -57,7 +57,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 	for _, node := range control.Names(c) {
 		if code, hasEnded := codes[node]; hasEnded {
 			end := fmt.Sprintf("exited with code %d%s", code, lastWords(ctx, c, node))
-			ends = sets.Union(ends, []string{end})
+			ends = sets.With(ends, end)
 			nodesOf[end] = append(nodesOf[end], node)
 		}
 	}

@@ -66,7 +66,7 @@ func (w *Watcher) waits() []pending.Wait {
 	lost := w.Faults.AtWorst()
 	voters := w.Observer.NodesWith(roster.Voter)
 	if lost.Quorum(voters) {
-		nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, sets.Union(voters, []string{node})) })
+		nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, sets.With(voters, node)) })
 	}
 	return w.Observer.Pending(pending.Demand{Services: []pending.Lack{pending.Write, pending.Read, pending.Answer}, Nodes: nodes})
 }

@@ -55,7 +55,7 @@ func (in *Injector) awaitTarget(ctx context.Context, t *Scheduled) error {
 		err := in.findLeader(ctx, t, v.Members)
 		v.Leader = t.Leader
 		v.Previous = previous
-		t.Learners = sets.Except(in.Observer.NodesWith(roster.Learner), []string{t.Leader})
+		t.Learners = sets.Without(in.Observer.NodesWith(roster.Learner), t.Leader)
 		if err == nil {
 			err = in.Faults.Activate(v, &t.Injection)
 		}
