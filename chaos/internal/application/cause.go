@@ -47,8 +47,8 @@ func (r *Record) Causes(failed Recovery, t Trouble, faults []fault.Record) []fau
 			from = max(from, earlier.From)
 		}
 	}
-	return r.withoutMisses(slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
-		return f.Number != cause.Number && (!f.Done() || f.From < from || f.From > to)
+	return r.withoutMisses(sets.Filter(faults, func(f fault.Record) bool {
+		return f.Number == cause.Number || f.Done() && from <= f.From && f.From <= to
 	}))
 }
 
@@ -81,8 +81,8 @@ func (r *Record) Suspects(i Invariant, faults []fault.Record) []fault.Record {
 	if !i.Eventually {
 		cleared -= Steady
 	}
-	return r.withoutMisses(slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
-		return !f.Done() || f.From > i.At || f.HealedAt < cleared
+	return r.withoutMisses(sets.Filter(faults, func(f fault.Record) bool {
+		return f.Done() && f.From <= i.At && f.HealedAt >= cleared
 	}))
 }
 
@@ -103,7 +103,7 @@ func (r *Record) Blamed(faults []fault.Record) map[string][]fault.Record {
 	}
 	for _, c := range r.SecondCopies {
 		if FailsStop(c) {
-			blamed[StopCheck(c.Service)] = slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return f.Number != c.Number })
+			blamed[StopCheck(c.Service)] = sets.Filter(faults, func(f fault.Record) bool { return f.Number == c.Number })
 		}
 	}
 	return blamed

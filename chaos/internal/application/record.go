@@ -244,7 +244,7 @@ func (r *Record) Services() (names []string) {
 
 // Of returns the containers of a service.
 func (r *Record) Of(service string) []Container {
-	return slices.DeleteFunc(slices.Clone(r.Containers), func(c Container) bool { return c.Service != service })
+	return sets.Filter(r.Containers, func(c Container) bool { return c.Service == service })
 }
 
 // Troubles returns what has not worked again.

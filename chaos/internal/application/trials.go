@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
 )
 
@@ -55,7 +56,7 @@ func (s *System) FitsStep(f fault.Fault, services []string) error {
 
 // StruckBy returns the trials of a fault that have reached their steps.
 func (r *Record) StruckBy(number int) []steps.Trial {
-	return slices.DeleteFunc(slices.Clone(r.Trials), func(t steps.Trial) bool { return t.Number != number || t.Struck == 0 })
+	return sets.Filter(r.Trials, func(t steps.Trial) bool { return t.Number == number && t.Struck != 0 })
 }
 
 // AtAllSteps returns the events with each fault at a step turned into that fault at all steps of its request, or of the background.
@@ -82,7 +83,7 @@ func (r *Record) withoutMisses(faults []fault.Record) []fault.Record {
 // namedIn returns the faults that have struck a request whose id is in the output of an invariant.
 func (r *Record) namedIn(output string, faults []fault.Record) []fault.Record {
 	isNamed := func(t steps.Trial) bool { return t.NamedIn(output) }
-	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return !slices.ContainsFunc(r.StruckBy(f.Number), isNamed) })
+	return sets.Filter(faults, func(f fault.Record) bool { return slices.ContainsFunc(r.StruckBy(f.Number), isNamed) })
 }
 
 // Culprit returns the trial after which a check has failed, if the run leaves no other fault to suspect.

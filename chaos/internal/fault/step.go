@@ -116,7 +116,7 @@ func (a *atStep) Heal(ctx context.Context, i *Injection) error {
 }
 
 func (a *atStep) Verify(i *Injection, f *Findings) {
-	struck := slices.DeleteFunc(slices.Clone(a.trials), func(t steps.Trial) bool { return t.Struck == 0 })
+	struck := sets.Filter(a.trials, func(t steps.Trial) bool { return t.Struck != 0 })
 	f.quiet = true // a request need not reach a step
 	f.unreached = len(struck) == 0
 	f.ofCluster(i.Nodes, len(struck) > 0)

@@ -221,9 +221,10 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 
 	var chosen []string
 	for _, name := range t.Names() {
-		found := slices.DeleteFunc(slices.Clone(v.Members), func(node string) bool { return !matches([]string{name}, node) })
+		isNamed := func(node string) bool { return matches([]string{name}, node) }
+		found := sets.Filter(v.Members, isNamed)
 		if len(found) == 0 { // a pattern that matches nodes selects no services
-			found = slices.DeleteFunc(slices.Clone(v.Services), func(service string) bool { return !matches([]string{name}, service) })
+			found = sets.Filter(v.Services, isNamed)
 		}
 		if len(found) == 0 {
 			what := "node"

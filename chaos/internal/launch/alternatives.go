@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/generate/scope"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -48,7 +49,7 @@ func (a alternatives) plain(settings []string) ([]string, error) {
 			continue
 		}
 
-		fitting := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !standsFor(text, other) })
+		fitting := sets.Filter(all, func(other string) bool { return standsFor(text, other) })
 		if len(fitting) != 1 {
 			return nil, fmt.Errorf("the lab never stores secrets, so the setting %q must match exactly one alternative in x-raftlab, but it matches %d; "+
 				"each star stands for one byte", text, len(fitting))

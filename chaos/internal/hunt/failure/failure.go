@@ -113,22 +113,22 @@ func Excused(r verdict.Result) (symptoms Failure) {
 
 // Of returns the symptoms whose checks have one of the classes.
 func (f Failure) Of(classes ...verdict.Class) Failure {
-	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !s.Check.Is(classes...) })
+	return sets.Filter(f, func(s Symptom) bool { return s.Check.Is(classes...) })
 }
 
 // OfKind returns the symptoms with a pattern.
 func (f Failure) OfKind(pattern linearizability.Pattern) Failure {
-	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return s.Kind != string(pattern) })
+	return sets.Filter(f, func(s Symptom) bool { return s.Kind == string(pattern) })
 }
 
 // Without returns the symptoms that have none of the names.
 func (f Failure) Without(names []string) Failure {
-	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return slices.Contains(names, s.Name()) })
+	return sets.Filter(f, func(s Symptom) bool { return !slices.Contains(names, s.Name()) })
 }
 
 // Only returns the symptoms that have one of the names.
 func (f Failure) Only(names []string) Failure {
-	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !slices.Contains(names, s.Name()) })
+	return sets.Filter(f, func(s Symptom) bool { return slices.Contains(names, s.Name()) })
 }
 
 // Names returns the name of each symptom.

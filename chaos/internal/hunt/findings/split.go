@@ -61,7 +61,7 @@ func (s *Set[V]) Split(symptoms failure.Failure) []Part {
 
 // newFindings joins the parts that no finding explains. A panic names its place in the code, so no other violation may take its title.
 func newFindings(parts []Part, damage damage) []Part {
-	panics := slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return !p.isPanic() })
+	panics := sets.Filter(parts, Part.isPanic)
 	others := slices.DeleteFunc(slices.Clone(parts), Part.isPanic)
 
 	switch {

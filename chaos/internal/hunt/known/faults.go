@@ -94,7 +94,7 @@ func (f Faults) Within(other Faults) bool {
 }
 
 func (f Faults) without(kinds ...fault.Kind) Faults {
-	return slices.DeleteFunc(slices.Clone(f), func(kind fault.Kind) bool { return slices.Contains(kinds, kind) })
+	return sets.Except(f, kinds)
 }
 
 // telling leaves out latency and idle clients, which are in most runs, and so tell no bugs apart.

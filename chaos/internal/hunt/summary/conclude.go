@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
 )
 
 // Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, a verdict for most
@@ -41,7 +42,7 @@ func (s *Summary) judgedRuns() int {
 func (s *Summary) decide() (verdict.Verdict, string) {
 	judged := s.judgedRuns()
 	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
-	confirmed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return !f.Confirmed() }))
+	confirmed := len(sets.Filter(s.Findings, (*Finding).Confirmed))
 
 	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "verified fault"),
 		humanize.Count(s.Operations, "operation"))

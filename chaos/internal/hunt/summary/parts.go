@@ -101,8 +101,8 @@ const limitsLeftOut = "a pod's summary was too large to include what it did not 
 
 // leaveOut removes what the sum of the parts will miss least. It reports whether there was anything to remove.
 func (s *Summary) leaveOut() bool {
-	withVariants := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return len(f.Variants) == 0 })
-	withDiagram := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return f.Diagnosis.Diagram == nil })
+	withVariants := sets.Filter(s.Findings, func(f *Finding) bool { return len(f.Variants) > 0 })
+	withDiagram := sets.Filter(s.Findings, func(f *Finding) bool { return f.Diagnosis.Diagram != nil })
 	unexcused := sets.Filter(s.Undecided, Undecided.isUnexcused)
 
 	switch {

@@ -76,7 +76,7 @@ func (f *Finding) AllVariants() []*Finding {
 	for _, v := range f.Variants {
 		example.Runs -= v.Runs
 		example.Unlisted -= v.Unlisted
-		example.Below = slices.DeleteFunc(slices.Clone(example.Below), func(run OtherRun) bool { return run == v.asOtherRun() })
+		example.Below = sets.Without(example.Below, v.asOtherRun())
 	}
 	return append([]*Finding{example}, f.Variants...)
 }

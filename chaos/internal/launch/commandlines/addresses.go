@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"raftlab/internal/sets"
 )
 
 var (
@@ -49,9 +51,10 @@ func (c *Cluster) findPorts(i int) {
 	n := c.nodes[i]
 	named := n.namedPorts()
 	for _, p := range named {
-		list := slices.DeleteFunc(slices.Clone(named), func(other port) bool { return other.option != p.option })
-		ofFirstNode := slices.DeleteFunc(c.nodes[0].namedPorts(), func(other port) bool { return other.option != p.option })
-		ofLastNode := slices.DeleteFunc(c.nodes[len(c.nodes)-1].namedPorts(), func(other port) bool { return other.option != p.option })
+		hasOption := func(other port) bool { return other.option == p.option }
+		list := sets.Filter(named, hasOption)
+		ofFirstNode := sets.Filter(c.nodes[0].namedPorts(), hasOption)
+		ofLastNode := sets.Filter(c.nodes[len(c.nodes)-1].namedPorts(), hasOption)
 
 		own := p.alone && p == list[0] && !c.belongsToEarlier(i, p)
 		if len(list) == len(c.nodes) && slices.Equal(ofFirstNode, ofLastNode) {

@@ -51,12 +51,12 @@ type Record []Change
 
 // Known returns the changes that had surely happened at a time.
 func (r Record) Known(at time.Duration) Record {
-	return slices.DeleteFunc(slices.Clone(r), func(c Change) bool { return c.At > at })
+	return sets.Filter(r, func(c Change) bool { return c.At <= at })
 }
 
 // Possible returns the changes that may have happened at a time.
 func (r Record) Possible(at time.Duration) Record {
-	return slices.DeleteFunc(slices.Clone(r), func(c Change) bool { return c.From > at })
+	return sets.Filter(r, func(c Change) bool { return c.From <= at })
 }
 
 // Last returns the latest change of a node. Without one, the result is a voter without a witness.

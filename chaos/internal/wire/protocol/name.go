@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -78,7 +79,7 @@ func (n *names) highest() rank {
 // shown returns the parts that do not only accompany others.
 func (n *names) shown() []part {
 	lowest := min(n.highest(), ordinary)
-	return slices.DeleteFunc(slices.Clone(n.parts), func(p part) bool { return p.rank < lowest })
+	return sets.Filter(n.parts, func(p part) bool { return p.rank >= lowest })
 }
 
 // meaning has the answer of the last reply.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/internal/sets"
 )
 
 // This file says what the writes of a request are for. Only its effects must be stored, and only once. A queue may rightly get a job
@@ -76,7 +77,7 @@ func (r Request) classify(write Stored) (_ Purpose, why string) {
 
 // Writes returns the usual writes of the request that have a purpose.
 func (r Request) Writes(purpose Purpose) []Stored {
-	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Varies() || s.Sender == Load || r.PurposeOf(s) != purpose })
+	return sets.Filter(r.Stored, func(s Stored) bool { return !s.Varies() && s.Sender != Load && r.PurposeOf(s) == purpose })
 }
 
 // MayLease reports whether the request uses a queue from which the lab sees no removal. Such a queue may hand out a job again after hours.

@@ -102,7 +102,7 @@ func usualsOf(catalog steps.Catalog) map[string]*usual {
 
 func usualOf(request steps.Request, catalog steps.Catalog) *usual {
 	u := &usual{Request: request, effects: request.Writes(steps.Effect), removals: request.Writes(steps.Removes), mayLease: request.MayLease()}
-	u.polled = sets.Filter(u.effects, func(s steps.Stored) bool { return catalog.Polls(s) })
+	u.polled = sets.Filter(u.effects, catalog.Polls)
 	u.loadWrites = len(sets.Filter(request.Steps, func(s steps.Listed) bool { return s.Receiver == steps.Load && s.Reply && s.Durable }))
 	return u
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -178,9 +179,5 @@ func (t *trial) record(trace *trace) {
 	line := trace.lines[h.line]
 	t.Evidence = fmt.Sprintf("%s from %s to %s: %s", line.Message, line.Sender, line.Receiver, line.Note)
 	t.Lines = trace.diagram()
-	for _, end := range []string{line.Sender, line.Receiver} {
-		if end != steps.Load && !slices.Contains(t.Ends, end) {
-			t.Ends = append(t.Ends, end)
-		}
-	}
+	t.Ends = sets.Union(t.Ends, sets.Without([]string{line.Sender, line.Receiver}, steps.Load))
 }
