@@ -39,3 +39,20 @@ func Filter[T any](all []T, keep func(T) bool) (kept []T) {
 	}
 	return kept
 }
+
+// Find returns the first element for which `meets` is true.
+func Find[T any](all []T, meets func(T) bool) (first T, found bool) {
+	i := slices.IndexFunc(all, meets)
+	if i < 0 {
+		return first, false
+	}
+	return all[i], true
+}
+
+// Map returns the result of `change` for each element, or nil if there is no element.
+func Map[T, U any](all []T, change func(T) U) (changed []U) {
+	for _, x := range all {
+		changed = append(changed, change(x))
+	}
+	return changed
+}

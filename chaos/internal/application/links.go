@@ -15,11 +15,7 @@ func (l Link) String() string { return l.Client + " → " + l.Server }
 
 // LinksText lists the links.
 func (r *Record) LinksText() string {
-	var texts []string
-	for _, l := range r.Links {
-		texts = append(texts, l.String())
-	}
-	return cmp.Or(strings.Join(texts, ", "), "none seen")
+	return cmp.Or(strings.Join(sets.Map(r.Links, Link.String), ", "), "none seen")
 }
 
 // Dependants returns the services that connect to a service, directly or through others.

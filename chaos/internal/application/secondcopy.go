@@ -18,11 +18,7 @@ func FailsStop(c steps.SecondCopy) bool { return c.Drops && c.Stops[0].Caller !=
 
 // FailedStop returns the fault that has failed a check with this name.
 func (r *Record) FailedStop(check string) (steps.SecondCopy, bool) {
-	i := slices.IndexFunc(r.SecondCopies, func(c steps.SecondCopy) bool { return FailsStop(c) && StopCheck(c.Service) == check })
-	if i < 0 {
-		return steps.SecondCopy{}, false
-	}
-	return r.SecondCopies[i], true
+	return sets.Find(r.SecondCopies, func(c steps.SecondCopy) bool { return FailsStop(c) && StopCheck(c.Service) == check })
 }
 
 // IsRace reports whether a trial is a part of the fault second-copy.
@@ -40,11 +36,7 @@ func (r *Record) Condition(t steps.Trial) string {
 
 // Unpromised returns the fault that has doubled a service that may be meant to run alone. Its damage stays, so no check fails after it.
 func (r *Record) Unpromised() (steps.SecondCopy, bool) {
-	i := slices.IndexFunc(r.SecondCopies, func(c steps.SecondCopy) bool { return c.Unpromised })
-	if i < 0 {
-		return steps.SecondCopy{}, false
-	}
-	return r.SecondCopies[i], true
+	return sets.Find(r.SecondCopies, func(c steps.SecondCopy) bool { return c.Unpromised })
 }
 
 // Excused reports whether checks would fail, if the run had no Unpromised fault.

@@ -38,6 +38,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
 )
 
@@ -48,11 +49,8 @@ type Kind string
 func (k Kind) printed() string { return humanize.Fault(string(k)) }
 
 // printedKinds returns the names that an error may suggest.
-func printedKinds() (names []string) {
-	for _, kind := range Kinds() {
-		names = append(names, kind.printed())
-	}
-	return names
+func printedKinds() []string {
+	return sets.Map(Kinds(), Kind.printed)
 }
 
 // ErrFault is wrapped by every error about an unknown fault or a wrong parameter.

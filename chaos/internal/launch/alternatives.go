@@ -29,7 +29,7 @@ func (a *alternatives) mask(settings []string) ([]string, error) {
 		mask.AddCommand(text)
 	}
 
-	settings = masked(settings)
+	settings = sets.Map(settings, mask.Text)
 	a.unmasked = map[string]string{}
 	for i, text := range settings {
 		a.unmasked[text] = plain[i]
@@ -57,14 +57,6 @@ func (a alternatives) plain(settings []string) ([]string, error) {
 		plain[i] = fitting[0]
 	}
 	return plain, nil
-}
-
-// masked returns the settings with stars for their secrets.
-func masked(settings []string) (texts []string) {
-	for _, text := range settings {
-		texts = append(texts, mask.Text(text))
-	}
-	return texts
 }
 
 // standsFor reports whether a text differs from another only in its stars.
@@ -98,7 +90,7 @@ func (p *Plan) drawnSettings() (groups [][]string, gaps []scope.Gap, err error) 
 
 	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
 		if len(f.Alternatives[name]) > 0 { // a variant removes a group with an empty list
-			groups = append(groups, masked(f.Alternatives[name]))
+			groups = append(groups, sets.Map(f.Alternatives[name], mask.Text))
 		}
 	}
 

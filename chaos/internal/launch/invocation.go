@@ -17,6 +17,7 @@ import (
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/version"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -135,11 +136,8 @@ func (in Invocation) RunFlags() map[string]string {
 // about returns what a run records about its own start: its command, settings and versions, without secrets.
 func (in Invocation) about(tested map[string]string) chaos.About {
 	about := chaos.About{
-		Again: in.Command(), Tested: tested,
+		Again: in.Command(), Tested: tested, Argv: sets.Map(os.Args, mask.Text),
 		Versions: map[string]string{"raftlab": version.Build(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
-	}
-	for _, word := range os.Args {
-		about.Argv = append(about.Argv, mask.Text(word))
 	}
 
 	text, err := json.Marshal(in.withoutSecrets())

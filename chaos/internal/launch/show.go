@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/run/pace"
 	"raftlab/harness"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
@@ -194,10 +195,7 @@ func (p *Plan) Copy(ctx context.Context) (CopyPlan, error) {
 		return CopyPlan{}, err
 	}
 
-	var plan CopyPlan
-	for _, folder := range p.project.copied.Folders {
-		plan.Folders = append(plan.Folders, folder.String())
-	}
+	plan := CopyPlan{Folders: sets.Map(p.project.copied.Folders, projectcopy.Folder.String)}
 	if !p.Application() {
 		return plan, nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/page/parcel"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -84,10 +85,8 @@ func (src sources) inFolder(path string) string {
 }
 
 // sourceDirs returns the folders from which the project is built.
-func (src sources) sourceDirs(project *types.Project) (dirs []string) {
-	for _, pkg := range src.localPackages() {
-		dirs = append(dirs, src.inFolder(pkg))
-	}
+func (src sources) sourceDirs(project *types.Project) []string {
+	dirs := sets.Map(src.localPackages(), src.inFolder)
 	for _, service := range project.Services {
 		if service.Build != nil {
 			dirs = append(dirs, service.Build.Context)

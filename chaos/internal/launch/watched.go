@@ -168,9 +168,5 @@ func applicationOf(title string, f *folder.Folder) *application.System {
 // commandOf returns a command for a service. `written` is its text in the compose file, for reports; it is masked, because the user
 // may have typed a password into it.
 func commandOf(service string, args, written folder.Command) application.Command {
-	c := application.Command{Service: service, Args: args}
-	for _, word := range written {
-		c.Written = append(c.Written, mask.Text(word))
-	}
-	return c
+	return application.Command{Service: service, Args: args, Written: sets.Map(written, mask.Text)}
 }

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 	judging "raftlab/linearizability/judge"
 )
 
@@ -97,11 +98,7 @@ func (r *Record) ReadFiles(run *Run) {
 		r.Changed = run.HistoryChanged(r.Digest)
 	}
 
-	r.NodeLogs = nil
-	for _, node := range r.Logged {
-		r.NodeLogs = append(r.NodeLogs, run.nodeLog(node))
-	}
-
+	r.NodeLogs = sets.Map(r.Logged, run.nodeLog)
 	r.Samples, _ = run.Samples() // the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(run.Dir))
 }

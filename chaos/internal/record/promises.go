@@ -15,11 +15,7 @@ import (
 
 // NeededDuring is Needed for faults that are in force together.
 func NeededDuring(faults ...fault.Record) []liveness.Promise {
-	var effects []Effect
-	for _, f := range faults {
-		effects = append(effects, EffectOf(f))
-	}
-	return Needed(effects)
+	return Needed(sets.Map(faults, EffectOf))
 }
 
 // Needed returns the promises without which a store need not serve while these effects are in force together.

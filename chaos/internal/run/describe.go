@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/run/clients"
 	"raftlab/chaos/internal/run/live"
+	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
@@ -77,9 +78,7 @@ func (t *Test) describe(r *record.Record, o *live.Observer, driver *clients.Driv
 
 	r.Seed = t.Schedule.Seed
 	r.Schedule = strings.Split(strings.TrimSpace(t.Schedule.String()), "\n")
-	for _, event := range t.Schedule.Events {
-		r.Planned = append(r.Planned, event.String())
-	}
+	r.Planned = sets.Map(t.Schedule.Events, schedule.Event.String)
 
 	t.describeRules(r, o, driver)
 	if o.Cluster != nil {

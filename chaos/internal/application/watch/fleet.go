@@ -51,11 +51,8 @@ func (f fleet) checked() []*container {
 
 // first returns the first element that meets a condition, or nil.
 func first[T any](all []*T, meets func(*T) bool) *T {
-	i := slices.IndexFunc(all, meets)
-	if i < 0 {
-		return nil
-	}
-	return all[i]
+	found, _ := sets.Find(all, meets)
+	return found
 }
 
 func (f fleet) containerNamed(name string) *container {

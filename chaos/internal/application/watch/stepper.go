@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/internal/text/suggest"
 )
@@ -199,10 +200,7 @@ func (st *stepper) strikesFor(strike steps.Strike, catalog steps.Catalog) (strik
 	case isKnown:
 		return []steps.Strike{strike}, ""
 	default:
-		var names []string
-		for _, listed := range slices.Concat(catalog.All(), catalog.Starts) {
-			names = append(names, listed.Words())
-		}
+		names := sets.Map(slices.Concat(catalog.All(), catalog.Starts), steps.Listed.Words)
 		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Words(), names, "see baseline in record.json")
 	}
 

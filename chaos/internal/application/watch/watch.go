@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sets"
 )
 
 // This file builds the parts of a Watch, and tells them when a fault begins and ends. It changes the timeline, marks the containers that
@@ -50,10 +51,7 @@ func newWatch(inside containers.Containers, listener *tap.Listener, system *appl
 
 	now := time.Now()
 	t := &timeline{hasUserLimit: timeLimit > 0, timeLimit: timeLimit, began: now, lastNews: now}
-	f := &fleet{listener: listener}
-	for _, name := range names {
-		f.containers = append(f.containers, newContainer(name))
-	}
+	f := &fleet{listener: listener, containers: sets.Map(names, newContainer)}
 
 	found := &findings{}
 	found.broken, found.breakOff = context.WithCancel(context.Background())

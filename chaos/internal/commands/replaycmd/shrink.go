@@ -27,6 +27,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sets"
 )
 
 // shrinkOptions are the flags of the command.
@@ -125,9 +126,7 @@ func shrink(ctx context.Context, stdout io.Writer, f saved.Run, o shrinkOptions)
 	search.Say = job.say
 	search.Exact = f.Settings.Virtual()
 	search.Application = f.Result.Application != nil
-	for _, s := range f.Failure {
-		job.seen = append(job.seen, s.Identity())
-	}
+	job.seen = sets.Map(f.Failure, failure.Symptom.Identity)
 
 	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.Dir, f.Failure[0].Identity(), begin)
 	err = search.Shrink(ctx)

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/sets"
 )
 
 // Plans returns a plan for each scenario on each system. All have the seed of the first.
@@ -81,11 +82,7 @@ func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 
 // Requests returns `count` tries of each plan.
 func Requests(plans []*launch.Plan, count int, seeding batch.Seeding) []batch.Request {
-	var requests []batch.Request
-	for _, p := range plans {
-		requests = append(requests, batch.Of(p))
-	}
-	return batch.Repeated(requests, count, seeding)
+	return batch.Repeated(sets.Map(plans, batch.Of), count, seeding)
 }
 
 // Seeding returns the seeding of --count, which depends on the value of --seed.

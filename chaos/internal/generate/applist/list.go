@@ -82,11 +82,7 @@ func (l *List) wantsAny(entries []ledger.Entry) bool {
 
 // wantsSteps reports whether the settings allow any fault at a step.
 func (l *List) wantsSteps() bool {
-	var entries []ledger.Entry
-	for _, strike := range strikesAt(steps.Step{Nth: 1}) {
-		entries = append(entries, entryOf(strike))
-	}
-	return l.wantsAny(entries)
+	return l.wantsAny(sets.Map(strikesAt(steps.Step{Nth: 1}), entryOf))
 }
 
 // wantsLinks reports whether they allow any fault at a link.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // Entry is one fault at one service, connection or step, or a scenario of a cluster.
@@ -56,11 +57,8 @@ const (
 type Round []Entry
 
 // Names returns the names of entries.
-func Names(entries []Entry) (names []string) {
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
-	return names
+func Names(entries []Entry) []string {
+	return sets.Map(entries, Entry.Name)
 }
 
 // Plan is what one copy tries.

@@ -69,11 +69,7 @@ func (s Scenario) IsHunted() bool { return s.Name != "" && s.template == nil && 
 
 // Named returns the scenario with this name.
 func Named(name string) (Scenario, bool) {
-	n := slices.IndexFunc(list, func(s Scenario) bool { return s.Name == name })
-	if n < 0 {
-		return Scenario{}, false
-	}
-	return list[n], true
+	return sets.Find(list, func(s Scenario) bool { return s.Name == name })
 }
 
 // OfPlans returns a scenario without a name, which executes each plan once.

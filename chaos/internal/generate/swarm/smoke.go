@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 )
 
 // SmokeTest is a short run in which no other fault gives the store a reason to refuse a command, or the functions of a workload.
@@ -28,9 +29,7 @@ func (s *Space) SmokeTests() (tests []SmokeTest) {
 
 		test := SmokeTest{Run: s.smokeRun("the workload " + w.Name)}
 		test.Schedule.Workload = w.Name
-		for _, function := range slices.Concat(w.Functions, w.Optional) {
-			test.Calls = append(test.Calls, calls.Function(function))
-		}
+		test.Calls = sets.Map(slices.Concat(w.Functions, w.Optional), calls.Function)
 		tests = append(tests, test)
 	}
 

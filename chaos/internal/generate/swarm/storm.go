@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/sets"
 )
 
 // storm is one storm while it is drawn. Faults, commands and bursts of operations arrive independently, each at a drawn rate.
@@ -64,16 +65,13 @@ func (d *stormDraft) drawStorm() []string {
 }
 
 // finish adds what follows the outages, and returns the actions in their order.
-func (s *storm) finish() (items []string) {
+func (s *storm) finish() []string {
 	for _, o := range s.outages {
 		s.addAftermath(o)
 	}
 
 	slices.SortStableFunc(s.steps, byTime)
-	for _, step := range s.steps[:min(len(s.steps), stepsMax)] {
-		items = append(items, step.String())
-	}
-	return items
+	return sets.Map(s.steps[:min(len(s.steps), stepsMax)], (*chain.Step).String)
 }
 
 // These limits keep three storms within those of a plan.

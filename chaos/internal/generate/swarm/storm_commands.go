@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/sets"
 )
 
 // This file draws the commands of a storm.
@@ -100,7 +101,7 @@ func (s *storm) takeSpare() bool {
 }
 
 // drawMembers returns the beginning of a round whose storms meet a learner, a further voter, or one voter less.
-func (d *stormDraft) drawMembers() (items []string) {
+func (d *stormDraft) drawMembers() []string {
 	changes := where(d.chosen[order], func(text string) bool { return sampleOf(text).Plan().Needs(chain.Commands) })
 	if len(changes) == 0 || oneIn(d.r, 2) {
 		return nil
@@ -112,8 +113,5 @@ func (d *stormDraft) drawMembers() (items []string) {
 		return nil
 	}
 
-	for _, step := range s.steps {
-		items = append(items, step.String())
-	}
-	return append(items, "serve:all")
+	return append(sets.Map(s.steps, (*chain.Step).String), "serve:all")
 }

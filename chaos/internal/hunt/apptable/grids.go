@@ -51,7 +51,7 @@ func (t *Table) stepsPart(anchorOf func(huntlist.Cell) string) document.OnPages 
 		return nil
 	}
 
-	grid := gridOf(cells, stepNames(t.Steps), anchorOf)
+	grid := gridOf(cells, sets.Map(t.Steps.All(), steps.Listed.String), anchorOf)
 	grid.Legend = huntlist.LegendOf(cells)
 	return document.OnPages{
 		document.Part("Faults at steps"),
@@ -60,13 +60,6 @@ func (t *Table) stepsPart(anchorOf func(huntlist.Cell) string) document.OnPages 
 		document.Say("steps", t.StepsText()),
 		grid,
 	}
-}
-
-func stepNames(catalog steps.Catalog) (names []string) {
-	for _, step := range catalog.All() {
-		names = append(names, step.String())
-	}
-	return names
 }
 
 // gridOf arranges cells. The rows begin with those in `order`.

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/internal/sets"
 )
 
 // servicesPart is empty without services, which the oldest hunts do not list.
@@ -18,10 +19,7 @@ func (t *Table) servicesPart() document.OnPages {
 		return nil
 	}
 
-	var links []string
-	for _, link := range t.Links {
-		links = append(links, link.String())
-	}
+	links := sets.Map(t.Links, application.Link.String)
 	caption := "The lab saw no connections."
 	if len(links) > 0 {
 		caption = "Arrows point from client to server: " + humanize.List(links) + "."

@@ -125,12 +125,7 @@ func (f Failure) SwallowedCause(s Symptom) (cause Symptom, found bool) {
 
 // CauseOf returns a symptom of the run from which another one follows.
 func (f Failure) CauseOf(s Symptom) (cause Symptom, found bool) {
-	for _, cause := range f {
-		if f.explains(cause, s) && !f.isOnlyWhole(cause) {
-			return cause, true
-		}
-	}
-	return cause, false
+	return sets.Find(f, func(cause Symptom) bool { return f.explains(cause, s) && !f.isOnlyWhole(cause) })
 }
 
 // isOnlyWhole reports whether the symptom is a whole check for which its kinds stand.

@@ -132,11 +132,8 @@ func (f Failure) Only(names []string) Failure {
 }
 
 // Names returns the name of each symptom.
-func (f Failure) Names() (names []string) {
-	for _, s := range f {
-		names = append(names, s.Name())
-	}
-	return names
+func (f Failure) Names() []string {
+	return sets.Map(f, Symptom.Name)
 }
 
 // Checks returns the names of the checks that have failed.

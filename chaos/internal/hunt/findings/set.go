@@ -37,12 +37,7 @@ func (f *Finding[V]) Ranked() []V {
 
 // Covering returns another variant that stands for this one, or would if it had these traits.
 func (f *Finding[V]) Covering(variant V, traits Traits) (covering V, found bool) {
-	for _, other := range f.Ranked() {
-		if other != variant && other.Traits().standsFor(traits) {
-			return other, true
-		}
-	}
-	return covering, false
+	return sets.Find(f.Ranked(), func(other V) bool { return other != variant && other.Traits().standsFor(traits) })
 }
 
 // hasRoomFor reports whether a run may become a variant. No limit keeps out a run that may change the verdict, become the example, or

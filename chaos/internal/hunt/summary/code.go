@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/internal/sets"
 )
 
 // Code says how much of a program's own module the runs have executed. It leaves out generated files.
@@ -74,11 +75,7 @@ func (m Missed) what() string {
 		return "all of it"
 	}
 
-	var lines []string
-	for _, line := range m.Handlers {
-		lines = append(lines, strconv.Itoa(line))
-	}
-	return "error handling at line " + humanize.List(lines)
+	return "error handling at line " + humanize.List(sets.Map(m.Handlers, strconv.Itoa))
 }
 
 // CodeGap names the gap of a hunt without coverage.

@@ -197,10 +197,7 @@ func (d doubt) lines() (advice string, lines []string) {
 		return "", nil
 	}
 
-	for _, f := range d.known {
-		lines = append(lines, known.Line(f))
-	}
-	return "To accept this for now, add to the findings in your " + known.FileName + ":", lines
+	return "To accept this for now, add to the findings in your " + known.FileName + ":", sets.Map(d.known, known.Line)
 }
 
 func (s *Summary) doubtBlocks() (blocks []document.Block) {

@@ -189,10 +189,7 @@ func (l *Scenarios) notTried() (lines []string) {
 	}
 
 	for _, status := range []ledger.Status{ledger.Untried, ledger.NoResult} {
-		var names []string
-		for _, c := range shownAs(l.Cells, status) {
-			names = append(names, c.Name())
-		}
+		names := sets.Map(shownAs(l.Cells, status), huntlist.Cell.Name)
 		if len(names) > 0 {
 			lines = append(lines, fmt.Sprintf("Scenarios, %s: %s", status.Word(), strings.Join(names, ", ")))
 		}

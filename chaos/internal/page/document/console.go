@@ -6,6 +6,7 @@ import (
 	"text/tabwriter"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // Indent is the room for a label on the console.
@@ -136,7 +137,7 @@ func (t Table) aligned() []string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range t.texts() {
-		fmt.Fprintln(w, strings.Join(each(row, humanize.Printable), "\t"))
+		fmt.Fprintln(w, strings.Join(sets.Map(row, humanize.Printable), "\t"))
 	}
 	w.Flush()
 
@@ -146,11 +147,4 @@ func (t Table) aligned() []string {
 		lines = append(lines, wrapped(t.Legend, humanize.LineMax)...)
 	}
 	return lines
-}
-
-func each(texts []string, change func(string) string) (changed []string) {
-	for _, text := range texts {
-		changed = append(changed, change(text))
-	}
-	return changed
 }

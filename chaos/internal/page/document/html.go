@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // policy allows only the style of the page.
@@ -213,7 +214,7 @@ func (w *htmlWriter) paragraph(p Paragraph) {
 
 func (w *htmlWriter) lines(label string, lines []string) {
 	w.printf(`<div><dt>%s</dt><dd class="lines"><pre tabindex="0">`, label)
-	w.WriteString(strings.Join(each(lines, escaped), "\n"))
+	w.WriteString(strings.Join(sets.Map(lines, escaped), "\n"))
 	w.printf("</pre></dd></div>")
 }
 

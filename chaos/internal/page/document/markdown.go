@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // Markdown returns the page as Markdown.
@@ -84,7 +85,7 @@ func asMarkdown(block Block) string {
 	case Statement:
 		return prose(string(b))
 	case List:
-		return "- " + strings.Join(each(b.Items, prose), "\n- ")
+		return "- " + strings.Join(sets.Map(b.Items, prose), "\n- ")
 	case Lines:
 		return bold(b.Label) + "\n\n" + fenced(b.Lines)
 	case Code:
@@ -133,7 +134,7 @@ func fenced(lines []string) string {
 		return ""
 	}
 
-	code := strings.Join(each(lines, humanize.Printable), "\n")
+	code := strings.Join(sets.Map(lines, humanize.Printable), "\n")
 	fence := "```"
 	for strings.Contains(code, fence) {
 		fence += "`"
@@ -144,7 +145,7 @@ func fenced(lines []string) string {
 func (t Table) markdown() string {
 	var lines []string
 	for i, row := range t.texts() {
-		lines = append(lines, "| "+strings.Join(each(row, humanize.Markdown), " | ")+" |")
+		lines = append(lines, "| "+strings.Join(sets.Map(row, humanize.Markdown), " | ")+" |")
 		if i == 0 {
 			lines = append(lines, strings.Repeat("|---", len(row))+"|")
 		}

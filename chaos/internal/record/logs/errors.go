@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/records"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -33,10 +34,7 @@ const (
 // bugs, which have identities of their own.
 func ErrorsOf(logs map[string][]records.LogLine, exits []Exit, reports []string) (all []LoggedError) {
 	nodes := slices.Sorted(maps.Keys(logs))
-	var told []string
-	for _, report := range reports {
-		told = append(told, mask.Plain(report))
-	}
+	told := sets.Map(reports, mask.Plain)
 	for _, exit := range exits {
 		if !exit.Graceful {
 			told = append(told, exit.Line)

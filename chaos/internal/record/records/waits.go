@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/stacks"
 )
 
@@ -36,10 +37,7 @@ func WriteWaits(run, stopped string) error {
 	return nil
 }
 
-func nodesOf(run string) (nodes []string) {
+func nodesOf(run string) []string {
 	entries, _ := os.ReadDir(filepath.Join(run, "nodes")) // a run that has not started has none
-	for _, entry := range entries {
-		nodes = append(nodes, entry.Name())
-	}
-	return nodes
+	return sets.Map(entries, os.DirEntry.Name)
 }

@@ -1,8 +1,9 @@
 package steps
 
 import (
-	"slices"
 	"time"
+
+	"raftlab/internal/sets"
 )
 
 // Fault is what happens at a step.
@@ -209,11 +210,8 @@ func Faults() (all []Fault) {
 
 // Type returns the zero value for an unknown fault.
 func (f Fault) Type() Type {
-	i := slices.IndexFunc(Types, func(t Type) bool { return t.Fault == f })
-	if i < 0 {
-		return Type{}
-	}
-	return Types[i]
+	found, _ := sets.Find(Types, func(t Type) bool { return t.Fault == f })
+	return found
 }
 
 // IsFairAt reports whether the lab may choose this step for the fault.

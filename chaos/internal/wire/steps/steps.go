@@ -34,6 +34,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/internal/sets"
 )
 
 // Load stands for the load as a sender or a receiver. No service can have this name.
@@ -140,11 +141,7 @@ func (s Stored) Varies() bool { return s.Times == 0 }
 
 // Request returns the request with a name. An empty name selects the first one.
 func (c Catalog) Request(name string) (Request, bool) {
-	i := slices.IndexFunc(c.Requests, func(r Request) bool { return r.Name == name || name == "" })
-	if i < 0 {
-		return Request{}, false
-	}
-	return c.Requests[i], true
+	return sets.Find(c.Requests, func(r Request) bool { return r.Name == name || name == "" })
 }
 
 // All returns the steps of all requests, and then those of the background. It lacks those of the starts.

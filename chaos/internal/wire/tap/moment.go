@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -83,10 +84,7 @@ func (m *moment) Pause() error {
 		m.mark(fmt.Sprintf("%s is then paused for %v", victim, m.lasted()) + reservation)
 		m.note(victim + " continues")
 
-		var errs []error
-		for _, c := range m.unsilence() {
-			errs = append(errs, m.release(c))
-		}
+		errs := sets.Map(m.unsilence(), m.release)
 		return errors.Join(append(errs, m.processes.Resume(m.uncancelled, victim))...)
 	})
 }
