@@ -3,6 +3,7 @@ package schedule
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"time"
 
@@ -171,7 +172,7 @@ func oneOfEach(faults []fault.Fault, random *rand.Rand) []fault.Fault {
 		of[f.Kind] = append(of[f.Kind], f)
 	}
 	slices.Sort(kinds)
-	random.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+	random.Shuffle(len(kinds), reflect.Swapper(kinds))
 	var drawn []fault.Fault
 	for _, k := range kinds {
 		drawn = append(drawn, of[k][random.IntN(len(of[k]))])

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,10 +135,7 @@ type anyExitCode interface{ StopsWithAnyCode() }
 // verifyExit requires that the signal of the fault explains the exit code. After its stop signal, a process may also exit with 0.
 func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 	rule := i.rule(node, i.Fault.signal())
-	name := unix.SignalName(rule.Signal)
-	if name == "" {
-		name = fmt.Sprintf("signal %d", int(rule.Signal))
-	}
+	name := cmp.Or(unix.SignalName(rule.Signal), fmt.Sprintf("signal %d", int(rule.Signal)))
 
 	if i.stops.killed(node) && rule.Grace >= 0 {
 		f.Say("%s did not stop cleanly: it was still running %v after %s, so it was killed, as docker stop does", node, rule.Grace, name)

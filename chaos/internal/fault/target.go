@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -142,7 +143,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 
 	free := v.free()
 	if v.LeaderHidden && t.NeedsLeader() {
-		rng.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
+		rng.Shuffle(len(free), reflect.Swapper(free))
 		slices.SortStableFunc(free, func(a, b string) int { return v.Hits[a] - v.Hits[b] })
 		count := 1
 		if t == LeaderMinority {

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -118,10 +119,7 @@ var progressMeter = regexp.MustCompile(`(?m)^ *% Total +% Received.*\n *Dload +U
 
 // exitText returns the exit code of a command, and the end of its output.
 func exitText(out containers.Output) string {
-	said := strings.TrimSpace(progressMeter.ReplaceAllString(out.Stderr, ""))
-	if said == "" {
-		said = strings.TrimSpace(out.Stdout)
-	}
+	said := cmp.Or(strings.TrimSpace(progressMeter.ReplaceAllString(out.Stderr, "")), strings.TrimSpace(out.Stdout))
 
 	lines := strings.Split(said, "\n")
 	end := application.Shorten(strings.Join(lines[max(0, len(lines)-2):], " "))

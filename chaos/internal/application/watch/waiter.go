@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -179,9 +180,7 @@ func (wt *waiter) checkContainer(c *container, m moment) (all condition) {
 	for _, sign := range signs {
 		all.since = later(all.since, sign.since)
 		all.skipped = all.skipped || sign.skipped
-		if all.missing == "" {
-			all.missing = sign.missing
-		}
+		all.missing = cmp.Or(all.missing, sign.missing)
 		if all.trouble.Symptom == "" {
 			all.trouble = sign.trouble
 		}

@@ -160,9 +160,7 @@ func draw(paths []string, out string, o judge.Options) (string, error) {
 	if out == "" && path == standardInput {
 		return "", exit.Usage("report: a history from standard input needs an output file: --out FILE")
 	}
-	if out == "" {
-		out = filepath.Clean(path) + ".html"
-	}
+	out = cmp.Or(out, filepath.Clean(path)+".html")
 	if !replaceable(out) {
 		return "", exit.Usage("%s exists and is not a web page, so it will not be overwritten; choose another file with --out", out)
 	}

@@ -1,6 +1,7 @@
 package checkcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -117,10 +118,7 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 			all.Verdict = result.Verdict
 		}
 
-		says := result.Reason
-		if says == "" {
-			says = countsInWords(result.Counts)
-		}
+		says := cmp.Or(result.Reason, countsInWords(result.Counts))
 		fmt.Fprintf(console, "%-11s  %s\n", result.Verdict, humanize.Printable(path+": "+says))
 		printMapping(console, result.Result)
 		if result.Mapping != nil {

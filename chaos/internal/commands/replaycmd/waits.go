@@ -1,6 +1,7 @@
 package replaycmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"sync"
@@ -42,10 +43,7 @@ func showWaits(stdout io.Writer, gap time.Duration) (report io.Writer, done func
 			case <-ticker.C:
 			}
 
-			said := output.String()
-			if said == "" {
-				said = "building"
-			}
+			said := cmp.Or(output.String(), "building")
 			fmt.Fprintf(stdout, "%6v  %s\n", time.Since(began).Round(time.Second), humanize.Shorten(said, 2*humanize.LineMax))
 		}
 	})

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ func (d *draft) chooseAbsence() fault.Fault {
 	}
 
 	nodes := sets.Without(d.nodes, d.fixedNode)
-	d.variety.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	d.variety.Shuffle(len(nodes), reflect.Swapper(nodes))
 	minority := nodes[:(len(d.nodes)-1)/2]
 	slices.Sort(minority)
 

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"reflect"
 	"time"
 
 	"raftlab/chaos/internal/fault"
@@ -58,7 +59,7 @@ func (d *draft) drawAttempt(rule stateRule, at time.Duration, mustAim bool) *att
 // chooseNodes orders the nodes, and decides whether the faults name them.
 func (a *attempt) chooseNodes() {
 	a.order = a.present()
-	a.r.Shuffle(len(a.order), func(i, j int) { a.order[i], a.order[j] = a.order[j], a.order[i] })
+	a.r.Shuffle(len(a.order), reflect.Swapper(a.order))
 	if a.fixedNode != "" {
 		a.order = sets.Union([]string{a.fixedNode}, a.order)
 	}

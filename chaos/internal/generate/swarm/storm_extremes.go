@@ -3,6 +3,7 @@ package swarm
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,7 +92,7 @@ func (s *storm) addFaults(node chain.Word, between time.Duration) {
 // followers returns the letters of the nodes that do not lead when the round begins, in a random order.
 func (d *stormDraft) followers() []chain.Word {
 	all := []chain.Word{"b", "c", "d", "e"}[:min(len(d.nodes)-1, 4)]
-	d.r.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	d.r.Shuffle(len(all), reflect.Swapper(all))
 	return all
 }
 

@@ -28,6 +28,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/starter"
+	"raftlab/internal/sleep"
 )
 
 // Project has all containers of a compose project as nodes. The address of a node has the port that the settings select, or 0.
@@ -117,10 +118,7 @@ func (s *Survey) Ask(ctx context.Context, p Project, copied bool) (Result, error
 		}
 
 		s.waits.Store(waits)
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		sleep.For(ctx, interval)
 	}
 }
 

@@ -172,15 +172,11 @@ func (r *reader) offer(number int64) {
 		return
 	}
 
-	if r.id == 0 {
-		r.id = number
-	}
+	r.id = cmp.Or(r.id, number)
 	if r.id != number && len(r.mixed) < 4*entriesMax {
 		r.mixed = append(r.mixed, r.id, number)
 	}
-	if r.idOfPiece == 0 {
-		r.idOfPiece = number
-	}
+	r.idOfPiece = cmp.Or(r.idOfPiece, number)
 }
 
 // offerText searches one field. In a whole frame, the bytes of a length next to the field may look like further digits.
