@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/page/document"
+	"raftlab/internal/sets"
 )
 
 // The longest times in which the hunt of a cluster, and that of an application, print nothing into a log.
@@ -92,7 +92,7 @@ func (p *progress) follow(o *Outcome, left time.Duration) (output io.Writer, end
 	return &run.output, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.runs = slices.DeleteFunc(p.runs, func(other *followed) bool { return other == run })
+		p.runs = sets.Without(p.runs, run)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/sets"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -25,7 +26,7 @@ func clientMachine(client program.Options, temp string) (m machine.Machine, sum 
 	m = machine.Machine{Args: client.Command, WorkDir: "/", Container: &machine.Container{Root: "/"}}
 	m.Container.UID = uint32(os.Getuid())
 	m.Container.GID = uint32(os.Getgid())
-	inherited := slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), func(v string) bool { return !findsPrograms.MatchString(v) })
+	inherited := sets.Filter(slices.Sorted(slices.Values(os.Environ())), findsPrograms.MatchString)
 
 	m.Env = slices.Concat(client.Env, inherited, []string{"TMPDIR=/dev/shm"}) // no other directory can change
 	if len(m.Args) > 1 {                                                      // the arguments may be relative paths

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -17,6 +16,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/sets"
 )
 
 // commandGroups is the order of the commands in the help. A command that is not listed is a tool.
@@ -155,13 +155,13 @@ func ManualOf(program string) string {
 
 // printGroups prints the commands with these names, each in its group.
 func printGroups(root *cobra.Command, shown []string, width int) {
-	tools := slices.Clone(shown)
+	tools := shown
 	for _, g := range commandGroups {
-		tools = slices.DeleteFunc(tools, func(name string) bool { return slices.Contains(strings.Fields(g.names), name) })
+		tools = sets.Except(tools, strings.Fields(g.names))
 	}
 
 	for _, g := range commandGroups {
-		names := slices.DeleteFunc(strings.Fields(g.names), func(name string) bool { return !slices.Contains(shown, name) })
+		names := sets.Intersect(strings.Fields(g.names), shown)
 		if g.title == toolsTitle {
 			names = tools
 		}

@@ -3,9 +3,9 @@ package chain
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // gateCut is a partition whose messages wait at the gate instead of being dropped. It implements control.Cut for package fault, and the
@@ -52,7 +52,7 @@ func (c *gateCut) Heal(ctx context.Context) error {
 	g := c.gate
 	g.mu.Lock()
 	c.held = nil
-	g.cuts = slices.DeleteFunc(g.cuts, func(other *gateCut) bool { return other == c })
+	g.cuts = sets.Without(g.cuts, c)
 	g.mu.Unlock()
 
 	return g.flush(ctx)

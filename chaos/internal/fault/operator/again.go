@@ -37,7 +37,7 @@ func (o Operator) AuditSnapshots(ctx context.Context, all bool) {
 	nodes := sets.Filter(slices.Sorted(maps.Keys(seen)), func(node string) bool { return seen[node].Applied > 0 })
 	nodes = o.Log.roster.Record().With(nodes, roster.Voter, roster.Learner)
 	for _, node := range nodes {
-		peers := sets.Filter(nodes, func(other string) bool { return other != node })
+		peers := sets.Without(nodes, node)
 		hasOldest := !slices.ContainsFunc(peers, func(peer string) bool { return seen[peer].Snapshot <= seen[node].Snapshot })
 		isSuspect := all || hasOldest || record.endedInVain(Snapshot, node)
 		if isSuspect && !o.auditSnapshot(ctx, node, peers) {

@@ -206,7 +206,7 @@ func (l *Ledger) HasSeen(f Failure) bool {
 
 // Add takes in a copy that has ended. Its entries without a result wait for another copy.
 func (l *Ledger) Add(t *Try) {
-	l.running = slices.DeleteFunc(l.running, func(p *Plan) bool { return p == t.Plan })
+	l.running = sets.Without(l.running, t.Plan)
 	if len(t.Failures) > 0 || t.IsProbe() {
 		l.tries = append(l.tries, t)
 	}

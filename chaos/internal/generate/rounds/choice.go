@@ -176,7 +176,7 @@ func (s space) around(random *rand.Rand, some []*Value) choice {
 	whole := s.plainest(some...)
 	limit := max(unusualMax, whole.unusual())
 
-	others := slices.DeleteFunc(random.Perm(len(s.values)), func(d int) bool { return slices.Contains(free, d) })
+	others := sets.Except(random.Perm(len(s.values)), free)
 	for _, d := range slices.Concat(others, free) {
 		rest, _ := s.with(some...)
 		more := append(slices.Clone(some), draw(random, rest.of(d)))

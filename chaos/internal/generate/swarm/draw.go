@@ -209,7 +209,7 @@ func (d *draft) title() string {
 	}
 
 	chosen := kindsOf(slices.Concat(d.dangerous, d.aimed))
-	title += ": " + humanize.Faults(where(chosen, func(kind fault.Kind) bool { return slices.Contains(d.struck, kind) }))
+	title += ": " + humanize.Faults(sets.Intersect(chosen, d.struck))
 
 	if slices.Index(d.Workloads, d.plan.Workload) > 0 {
 		title += "; " + d.plan.Workload

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/sets"
 )
 
 // This file draws the rounds for the extremes: conditions that real clusters meet, but that independent faults hardly ever produce.
@@ -218,7 +219,7 @@ func (d *stormDraft) mildConditions() []string {
 
 	ofLinks := d.anyOf("delay:all+delay="+part(0.04, 0.07), "delay:all+delay="+part(0.04, 0.07), fmt.Sprintf("bandwidth:X+rate=%dKiB", rate>>10))
 	ofDisks := d.anyOf("disk-slow:all+delay="+part(0.01, 0.03), "disk-slow:X+delay="+part(0.03, 0.06))
-	conditions := where([]string{ofLinks, ofDisks}, func(text string) bool { return text != "" })
+	conditions := sets.Without([]string{ofLinks, ofDisks}, "")
 	if len(conditions) == 2 && !oneIn(d.r, 3) {
 		return []string{pick(d.r, conditions)}
 	}

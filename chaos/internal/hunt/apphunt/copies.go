@@ -246,7 +246,7 @@ func (l *listing) runCopy(ctx context.Context, c *copyRun) {
 
 	l.Lock()
 	defer l.Unlock()
-	l.copies = slices.DeleteFunc(l.copies, func(other *copyRun) bool { return other == c })
+	l.copies = sets.Without(l.copies, c)
 	l.add(c, o)
 	if o.Busy {
 		l.shed()

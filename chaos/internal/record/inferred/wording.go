@@ -24,8 +24,7 @@ func wordingOf(one line) wording {
 }
 
 func (w wording) resembles(other wording) bool {
-	foreign := sets.Filter(w, func(own string) bool { return !slices.Contains(other, own) })
-	return len(foreign) <= namesMax
+	return len(sets.Except(w, other)) <= namesMax
 }
 
 // learnStartupLines adds to r.routine the lines that match the leader pattern, name no term, and were logged by every node before the

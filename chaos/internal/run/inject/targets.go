@@ -92,7 +92,7 @@ func (in *Injector) awaitReadyForFault(ctx context.Context, t *Scheduled) error 
 		}
 
 		statuses, _, _ := polling.InspectAll(ctx, t.Cluster, t.System) // without an answer, the fault waits for a leader if it needs one
-		unready := sets.Filter(unreadyIn(statuses), func(node string) bool { return slices.Contains(in.Observer.Members(), node) })
+		unready := sets.Intersect(unreadyIn(statuses), in.Observer.Members())
 
 		switch {
 		case len(unready) == 0:

@@ -79,7 +79,7 @@ const undisturbedMin = 5 * time.Second
 // hushed reports whether other faults may have stopped the traffic that f needed as evidence. They have not if f was in force for
 // undisturbedMin before, between or after them.
 func hushed(f fault.Record, others []fault.Record) bool {
-	others = slices.DeleteFunc(others, func(o fault.Record) bool { return !active.Hushes(o) })
+	others = sets.Filter(others, active.Hushes)
 	slices.SortFunc(others, func(a, b fault.Record) int { return cmp.Compare(a.From, b.From) })
 
 	free := f.InForce

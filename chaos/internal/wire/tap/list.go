@@ -23,7 +23,7 @@ func (p *Project) List(ctx context.Context, names []string, limit time.Duration)
 	defer p.intercept(ctx)()
 
 	failing := p.warmUp(ctx, names, limit)
-	working := sets.Filter(names, func(name string) bool { return !slices.Contains(failing, name) })
+	working := sets.Except(names, failing)
 	if len(working) > 0 {
 		p.measureWork(ctx, working, limit)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -145,7 +146,7 @@ func (p *Project) unmute(ctx context.Context, c *conn) error {
 	l := p.Listener
 	err := l.currentTap().Break(ctx, c.id, true)
 	l.forget(c)
-	p.locked(func() { l.muted = slices.DeleteFunc(l.muted, func(other *conn) bool { return other == c }) })
+	p.locked(func() { l.muted = sets.Without(l.muted, c) })
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 )
 
 // This file keeps the trail of each request: the writes that carry its id, also those of workers.
@@ -136,7 +137,7 @@ func (l *Listener) noteStored(write steps.Stored, w protocol.Write) {
 		count.inVain++
 	} else {
 		count.stored++
-		t.order = append(slices.DeleteFunc(t.order, func(k steps.Kind) bool { return k == kind }), kind)
+		t.order = append(sets.Without(t.order, kind), kind)
 	}
 	if w.Adds {
 		count.adding++
