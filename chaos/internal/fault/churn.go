@@ -200,7 +200,7 @@ func drop(i *Injection, node *string) churnStep {
 
 // change returns the step that adds or removes a node, and keeps the evidence.
 func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
-	change := &memberChange{Change: operator.Change{Task: t, IsEmpty: t == harness.AddTask}}
+	change := &memberChange{Task: t, IsEmpty: t == harness.AddTask}
 	c.changes = append(c.changes, change)
 
 	return func(ctx context.Context) error {

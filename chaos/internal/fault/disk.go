@@ -221,7 +221,7 @@ const watchdogMin = time.Second
 // noteCause gives a node a reason to end, if the counters of its disk show that the fault has met a call.
 func (b *brokenDisk) noteCause(i *Injection, node string) {
 	cause := exits.Cause{Kind: exits.DiskError, Node: node}
-	calls := func(c control.DiskCounters) uint64 { return uint64(c.Failed + c.Refused) }
+	calls := func(c control.DiskCounters) uint64 { return c.Failed + c.Refused }
 
 	switch harm := i.Fault.Kind.DiskHarm(); {
 	case i.Fault.Kind == DiskFilled: // a write to a mapped file is no call
@@ -229,7 +229,7 @@ func (b *brokenDisk) noteCause(i *Injection, node string) {
 		return
 	case harm == HeldSyncs, i.Fault.canAlarmWatchdog():
 		cause.Kind = exits.HeldSync
-		calls = func(c control.DiskCounters) uint64 { return uint64(c.Held) }
+		calls = func(c control.DiskCounters) uint64 { return c.Held }
 	case harm == SlowSyncs:
 		return
 	}

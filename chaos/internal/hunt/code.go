@@ -196,7 +196,7 @@ func (f function) countIn(c *summary.Code, seen signals) rankedMiss {
 		c.Blocks.Add(ran(b))
 	}
 
-	m := rankedMiss{Missed: summary.Missed{Place: f.place, Function: f.name}, rank: returningHandler}
+	m := rankedMiss{Place: f.place, Function: f.name, rank: returningHandler}
 	for _, h := range f.handlers {
 		entered := slices.ContainsFunc(h.blocks, ran)
 		c.Handlers.Add(entered)

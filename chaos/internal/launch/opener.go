@@ -46,7 +46,7 @@ func (o opener) openAdapter(image, binary string) harness.System {
 	}
 	system := o.adapter.open(image, binary)
 	if o.isDescribed {
-		return describedStore{Server: program.Server{Title: system.Name()}, store: storeOf(o.adapter.folder)}
+		return describedStore{Title: system.Name(), store: storeOf(o.adapter.folder)}
 	}
 	return system
 }

@@ -40,7 +40,7 @@ func (processBackend) resolve(p *Plan) (control.Able, error) {
 	if p.programs.planted != nil && p.Binary != "" {
 		return nil, usage("--mutant can't be used with --binary, because raftlab compiles the planted bug from source")
 	}
-	return process.Backend{Options: process.Options{DiskAgent: diskAgent(), OldBinary: p.programs.oldBuild()}}, nil
+	return process.Backend{DiskAgent: diskAgent(), OldBinary: p.programs.oldBuild()}, nil
 }
 
 func (processBackend) build(ctx context.Context, p *Plan, s *setup) error {

@@ -32,7 +32,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 
 	recorded, err := p.virtual.record(ctx, test)
 	if recorded == nil {
-		result := chaos.Result{Summary: record.Summary{Verdict: chaos.Environment, ExitCode: verdict.ExitEnvironment}}
+		result := chaos.Result{Verdict: chaos.Environment, ExitCode: verdict.ExitEnvironment}
 		if errors.Is(err, control.ErrOption) {
 			result.ExitCode = verdict.ExitUsage
 		}

@@ -55,7 +55,7 @@ type Test struct {
 // Run records the test, and judges it.
 func (t Test) Run(ctx context.Context) (verdict.Result, error) {
 	recorded, err := t.Record(ctx)
-	result := verdict.Result{Summary: record.Summary{Verdict: verdict.Environment, ExitCode: verdict.ExitEnvironment}}
+	result := verdict.Result{Verdict: verdict.Environment, ExitCode: verdict.ExitEnvironment}
 	if recorded != nil {
 		var failed error
 		result, failed = recorded.Judge(ctx)

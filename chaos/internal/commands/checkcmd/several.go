@@ -154,7 +154,7 @@ func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (resul
 	}
 
 	if err != nil {
-		return judgement{Result: judge.Result{Verdict: chaos.Unknown, Reason: humanize.OneLine(err)}}, exit.Of(err)
+		return judgement{Verdict: chaos.Unknown, Reason: humanize.OneLine(err)}, exit.Of(err)
 	}
 	return result, exit.Code(verdict.ExitCode(result.Verdict))
 }

@@ -119,7 +119,7 @@ type class struct {
 
 // classOf returns false if a fault at another step covers this one.
 func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
-	ofLink := class{fault: strike.Label(), role: p.role, Step: steps.Step{Kind: steps.Kind{Sender: p.Sender, Receiver: p.Receiver}}}
+	ofLink := class{fault: strike.Label(), role: p.role, Sender: p.Sender, Receiver: p.Receiver}
 	if strike.Fault == steps.Refuse {
 		return classOfRefusal(strike, p, ofLink)
 	}
@@ -198,7 +198,7 @@ func (l *List) classOfWrite(strike steps.Strike, p placed, ofLink class) (_ clas
 
 func classOfTwice(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	if strike.RepeatsAfterwards() {
-		return class{fault: strike.Label(), Step: steps.Step{Request: p.Request}}, true
+		return class{fault: strike.Label(), Request: p.Request}, true
 	}
 	return class{strike.Label(), write, p.round()}, p.role == write
 }
@@ -206,7 +206,7 @@ func classOfTwice(strike steps.Strike, p placed) (_ class, isOwn bool) {
 // classOfMute has few classes, because each may wait for minutes. Timeouts belong to the library of a link, but a loop in the background
 // may have a connection of its own. Only a client that expects a reply can miss it.
 func classOfMute(strike steps.Strike, p placed) (_ class, isOwn bool) {
-	c := class{fault: strike.Label(), Step: steps.Step{Kind: steps.Kind{Sender: p.Sender, Receiver: p.Receiver}}}
+	c := class{fault: strike.Label(), Sender: p.Sender, Receiver: p.Receiver}
 	if p.InBackground() {
 		c.role = idle
 	}

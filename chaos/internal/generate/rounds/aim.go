@@ -119,7 +119,7 @@ func isWhole(t trace) bool { return t.isWhole }
 // guess is for a phase whose calls no run has shown yet.
 func (s *Sweep) guess(random *rand.Rand, p *phase) aim {
 	const firstCalls = 6
-	a := aim{target: target{phase: p, fault: s.faults[random.IntN(len(s.faults))]}, nth: 1 + random.IntN(firstCalls)}
+	a := aim{phase: p, fault: s.faults[random.IntN(len(s.faults))], nth: 1 + random.IntN(firstCalls)}
 	if a.fault == chain.Hang {
 		a.nth = 1 + a.nth/4
 	}
@@ -159,7 +159,7 @@ func (s *Sweep) candidates(p *phase, fault chain.Word, traces []trace) (all []ca
 
 		for n, c := range calls {
 			if n == len(all) {
-				all = append(all, candidate{aim: aim{nth: n + 1}})
+				all = append(all, candidate{nth: n + 1})
 				likeliest = append(likeliest, 0)
 			}
 

@@ -114,7 +114,7 @@ func (r *roles) takeVictory(one line) {
 // elections instead.
 func (r *roles) victoryOf(node string, named uint64, at time.Time) victory {
 	n := r.nodes[node]
-	won := victory{reign: reign{node: node}, at: at}
+	won := victory{node: node, at: at}
 	switch {
 	case named > 0:
 		won.term = named

@@ -15,7 +15,7 @@ func Default(system harness.System, s schedule.Schedule) harness.Backend {
 	if system == nil || !hasOnlyImage(system) {
 		return process.Backend{}
 	}
-	return docker.Backend{Options: docker.Options{Disks: s.BreaksDisks(), DiskSize: s.DiskSize()}}
+	return docker.Backend{Disks: s.BreaksDisks(), DiskSize: s.DiskSize()}
 }
 
 func hasOnlyImage(system harness.System) bool {

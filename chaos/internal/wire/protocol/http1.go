@@ -144,7 +144,7 @@ func (h *http1) fromServer(r *reader) bool {
 		return more
 	}
 
-	call := &call{command: command{name: "nothing"}} // such as 408, before the server closes an idle connection
+	call := &call{name: "nothing"} // such as 408, before the server closes an idle connection
 	if len(h.unanswered) > 0 {
 		call = h.unanswered[0]
 	}

@@ -137,7 +137,7 @@ func (p *Project) listenAfterRequests(ctx context.Context) (late map[steps.Kind]
 		case !keepsComing:
 			late[message.Kind] = window + latest
 		case message.Nth == 1:
-			p.Catalog.Idle = append(p.Catalog.Idle, steps.Listed{Step: steps.Step{Kind: message.Kind}, Meaning: message.Meaning})
+			p.Catalog.Idle = append(p.Catalog.Idle, steps.Listed{Kind: message.Kind, Meaning: message.Meaning})
 		}
 	}
 	return late, slices.ContainsFunc(t.lines, func(line steps.Line) bool { return line.ID != 0 })

@@ -106,7 +106,7 @@ func (p *Project) begin(ctx context.Context, t *trace, name string, limit time.D
 
 // start is begin for an id that the trace has.
 func (p *Project) start(ctx context.Context, id int64, name string, limit time.Duration) *execution {
-	e := &execution{Execution: steps.Execution{ID: id}, began: time.Now(), done: make(chan struct{})}
+	e := &execution{ID: id, began: time.Now(), done: make(chan struct{})}
 	p.Listener.BeginRequest(name, id)
 
 	go func() {

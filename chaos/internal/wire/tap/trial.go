@@ -38,7 +38,7 @@ type trial struct {
 // Try executes requests until the fault has struck as often as planned, or until that is hopeless. When it returns, the fault has ended, but
 // the project may not have recovered. Any error but ErrBroken is one of the lab or the backend.
 func (p *Project) Try(ctx context.Context, strike steps.Strike, processes steps.Processes) (_ steps.Trial, err error) {
-	t := &trial{Project: p, Trial: steps.Trial{Strike: strike}, processes: processes}
+	t := &trial{Project: p, Strike: strike, processes: processes}
 	t.request, t.loaded = p.Catalog.Request(strike.Request)
 	p.locked(func() {
 		t.tap = p.Listener.tap
