@@ -21,6 +21,7 @@ type situation struct {
 func (s situation) always() bool     { return true }
 func (s situation) isForeign() bool  { return !s.ownCluster }
 func (s situation) isTxn() bool      { return s.URL.Path == "/v1/txn" }
+func (s situation) isBatch() bool    { return s.URL.Path == batchPath }
 func (s situation) mayRead() bool    { return s.Method == http.MethodGet || s.isTxn() }
 func (s situation) mayWrite() bool   { return s.Method != http.MethodGet }
 func (s situation) isNextPage() bool { return s.URL.Query().Has("at") }
@@ -53,6 +54,7 @@ var allowedErrors = []struct {
 	{401, []string{"unauthorized"}, situation.isForeign},
 	{403, []string{"forbidden", "unknown_host"}, situation.isForeign},
 	{404, []string{"key_not_found"}, situation.getsKey},
+	{404, []string{noSuchRoute}, situation.isBatch}, // see sendInBatch
 	{408, []string{"slow_body"}, situation.mayWrite},
 	{409, []string{"not_a_number"}, situation.isTxn},
 	{409, []string{keyIsLock}, situation.mayMeetLock},
@@ -136,7 +138,7 @@ func (s situation) problemOf(reply *http.Response, body []byte) string {
 	case status == http.StatusOK:
 		return unless(isStream || reply.Header.Get("Raft-Index") != "", "lacks the header Raft-Index")
 	case status == http.StatusMultiStatus:
-		return unless(s.URL.Path == batchPath, notAllowed)
+		return unless(s.isBatch(), notAllowed)
 	case status == http.StatusNoContent:
 		return unless(isStream && s.Header.Get("Raft-Watch") != "", notAllowed)
 	case status == http.StatusNotModified:

@@ -228,8 +228,9 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 }
 
 const (
-	notANumber = "not_a_number"
-	keyIsLock  = "key_is_lock"
+	notANumber  = "not_a_number"
+	keyIsLock   = "key_is_lock"
+	noSuchRoute = "not_found"
 )
 
 var (

@@ -1,12 +1,9 @@
 package raftkv
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -80,62 +77,17 @@ func (r *request) writeKey(ctx context.Context) error {
 		method, route = http.MethodPost, "/v1/renew/"
 	}
 
-	key, body := r.prefix+step.Key, []byte(step.Value)
-	mayBeBatched := method == http.MethodPut && r.op.Once == "" && !writesLock(step) && len(body) < 4<<10 // a batch does not tell a replay
+	send := r.send
+	mayBeBatched := method == http.MethodPut && r.op.Once == "" && !writesLock(step) && len(step.Value) < 4<<10 // a batch does not tell a replay
 	if mayBeBatched && r.routes.IntN(4) == 0 {
-		method, route, key, body = http.MethodPost, batchPath, "", r.asBatch(key, body)
+		send = r.sendInBatch
 	}
 
-	a, err := r.send(ctx, method, route, key, body)
+	a, err := send(ctx, method, route, r.prefix+step.Key, []byte(step.Value))
 	if err == nil && a.StatusCode == http.StatusOK && step.Do != calls.Delete {
 		r.reply.Results = []calls.Result{{Keys: map[string]calls.Item{step.Key: {Version: a.version()}}}}
 	}
 	return err
-}
-
-const batchPath = "/v1/batch"
-
-// asBatch moves the headers and parameters of a PUT into the body of a batch.
-func (r *request) asBatch(key string, value []byte) []byte {
-	headers := map[string]string{}
-	for _, name := range []string{"Content-Type", "If-Match", "If-None-Match", "Idempotency-Since"} {
-		if text := r.header.Get(name); text != "" {
-			headers[name] = text
-		}
-		r.header.Del(name)
-	}
-	query := url.Values{"ttl": r.query["ttl"], "keep_ttl": r.query["keep_ttl"]}
-	r.query.Del("ttl")
-	r.query.Del("keep_ttl")
-
-	put := map[string]any{"key": key, "base64": value, "headers": headers, "query": query.Encode()}
-	return []byte(calls.Text(map[string]any{"puts": []any{put}}))
-}
-
-// unwrapBatch turns the reply to a batch into that to its only PUT. It leaves any other reply alone.
-func (a *answer) unwrapBatch() error {
-	if a.Request.URL.Path != batchPath || a.StatusCode >= http.StatusMultipleChoices {
-		return nil
-	}
-
-	var reply struct {
-		Results []struct {
-			Status  int
-			Version calls.Number
-			Error   json.RawMessage
-		}
-	}
-	err := a.decode(&reply)
-	if err != nil || len(reply.Results) != 1 {
-		return cmp.Or(err, malformed("a batch of one write has %d results", len(reply.Results)))
-	}
-
-	result := reply.Results[0]
-	a.StatusCode = result.Status
-	a.Status = fmt.Sprint(result.Status, " ", http.StatusText(result.Status))
-	a.Header.Set("ETag", etagOf(result.Version))
-	a.body = result.Error
-	return nil
 }
 
 func (r *request) deletePrefix(ctx context.Context) error {
