@@ -84,7 +84,7 @@ func singleFailingWrite(rec *record.Record, model *duty.Model, whoServes string,
 		isDeclared := 2*len(failed.Only(func(op *operation) bool { return isLeftToLeader(rec, op) })) > len(failed)
 		if failsAlone && !isDeclared {
 			return fmt.Sprintf("%s other writes, but failed all %s; most frequent error: %s; if only the leader serves %s, "+
-				"have the client report the error read-only, or with http, list the reply under not-executed",
+				"have the client report the error read-only, or with http or grpc, list the reply under not-executed",
 				whoServes, describeTries(failed), usualError(failed), function)
 		}
 	}
