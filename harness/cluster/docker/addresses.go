@@ -20,21 +20,20 @@ import (
 
 // Settle gives each container of a project that has not started its names and a lasting address in each of its networks.
 func Settle(ctx context.Context, project string, networks []containers.Network) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		replicas, others, err := e.created(ctx, Adoption{Project: project})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		slices.SortFunc(replicas, func(a, b container.InspectResponse) int { return strings.Compare(a.Name, b.Name) })
 
 		for _, n := range networks {
 			if err := e.settle(ctx, n, slices.Concat(replicas, others)); err != nil {
-				return nil, fmt.Errorf("docker: fix the addresses in the network %s: %w", n.Name, late(err))
+				return fmt.Errorf("docker: fix the addresses in the network %s: %w", n.Name, late(err))
 			}
 		}
-		return nil, nil
+		return nil
 	})
-	return err
 }
 
 func (e *engine) settle(ctx context.Context, n containers.Network, all []container.InspectResponse) error {

@@ -77,8 +77,7 @@ func Adopt(ctx context.Context, a Adoption) (*Containers, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Containers{}
-	c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
+	c := e.containersFor(a, cmp.Or(a.AgentPath, defaultAgentPath))
 	c.project = a.Project
 	c.borrowed = a.Project != ProjectName(a.RunID)
 	if a.Lasting {
@@ -218,11 +217,10 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 var errNoPort = errors.New("it neither publishes nor exposes a port; select the client port with --port")
 
 func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isNode bool) error {
-	inspected, err := c.engine.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+	found, err := c.engine.inspect(ctx, id)
 	if err != nil {
 		return fmt.Errorf("docker: %s: %w", name, err)
 	}
-	found := inspected.Container
 	n := &node{name: name, container: id, port: a.Port, own: c.owns(found.Config.Labels)}
 	if err := checkNetwork(found); err != nil && !a.partial {
 		return fmt.Errorf("docker: %s: %w", name, err)

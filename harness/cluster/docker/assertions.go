@@ -10,7 +10,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/client"
 
 	"raftlab/internal/harness/control"
 )
@@ -87,15 +86,15 @@ func (e *engine) assertions(ctx context.Context, id string) ([]byte, error) {
 // assertionsFile returns the file that control.AssertionsVariable names in the environment of a container. It is empty without the
 // variable, and before the first start.
 func (e *engine) assertionsFile(ctx context.Context, id string) (path string, err error) {
-	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+	inspected, err := e.inspect(ctx, id)
 	if err != nil {
 		return "", err
 	}
-	if inspected.Container.State.Status == container.StateCreated { // to look for the file, the daemon would have to mount the container
+	if inspected.State.Status == container.StateCreated { // to look for the file, the daemon would have to mount the container
 		return "", nil
 	}
 
-	for _, variable := range inspected.Container.Config.Env {
+	for _, variable := range inspected.Config.Env {
 		if value, found := strings.CutPrefix(variable, control.AssertionsVariable+"="); found {
 			path = value
 		}

@@ -58,11 +58,11 @@ func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (c
 func (in *inside) createTwin(ctx context.Context, name string, found container.InspectResponse) (string, error) {
 	c, connected := in.c, found
 	if mode := found.HostConfig.NetworkMode; mode.IsContainer() {
-		other, err := c.engine.api.ContainerInspect(ctx, mode.ConnectedContainer(), client.ContainerInspectOptions{})
+		other, err := c.engine.inspect(ctx, mode.ConnectedContainer())
 		if err != nil {
 			return "", err
 		}
-		connected = other.Container
+		connected = other
 	}
 
 	networks := slices.Sorted(maps.Keys(connected.NetworkSettings.Networks))

@@ -18,26 +18,24 @@ import (
 // The engine may finish a container although its client has ended. It reserves the name first, and lists the container only when its files
 // are ready (newContainer and Register in the daemon of Moby). Between the two, only a conflict of names shows the container.
 func ClaimNames(ctx context.Context, a Adoption, names []string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
+	return onEngine(ctx, func(e *engine) error {
+		c := e.containersFor(a, defaultAgentPath)
 
 		for _, name := range names {
 			if err := c.claimName(ctx, name); err != nil {
-				return nil, fmt.Errorf("docker: the daemon may still create the container %s; "+
+				return fmt.Errorf("docker: the daemon may still create the container %s; "+
 					"`%s clean --run %s` then removes it: %w", name, ownname.Command(), a.RunID, late(err))
 			}
 		}
-		return nil, nil
+		return nil
 	})
-	return err
 }
 
 const claimPause = 100 * time.Millisecond
 
 func (c *Containers) claimName(ctx context.Context, name string) error {
 	for {
-		_, err := c.engine.api.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+		_, err := c.engine.inspect(ctx, name)
 		if !errdefs.IsNotFound(err) {
 			return err
 		}

@@ -19,16 +19,15 @@ var _ control.ClockChanger = (*Containers)(nil)
 func canChangeClocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		found, err := e.api.Info(ctx, client.InfoOptions{})
 		// Podman reports amd64.
 		if err == nil && (found.Info.OSType != "linux" || !slices.Contains([]string{"x86_64", "amd64"}, found.Info.Architecture)) {
 			err = fmt.Errorf("%w: the lab can only change container clocks on amd64, and the Docker daemon runs on %s",
 				harness.ErrUnsupported, found.Info.Architecture)
 		}
-		return nil, err
+		return err
 	})
-	return err
 }
 
 func (c *Containers) SetClock(ctx context.Context, name string, by time.Duration) error {

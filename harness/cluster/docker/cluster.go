@@ -361,14 +361,14 @@ func (c *Cluster) RunningBuild(ctx context.Context, node string) (control.Build,
 	if err != nil {
 		return "", "", err
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, m.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, m.id())
 	switch {
 	case err != nil:
 		return "", "", fmt.Errorf("docker: inspect the container of %s: %w", node, err)
-	case !inspected.Container.State.Running:
+	case !inspected.State.Running:
 		return "", "", fmt.Errorf("docker: %s is not running", node)
 	}
-	return c.Builds[inspected.Container.Image], inspected.Container.Image, nil
+	return c.Builds[inspected.Image], inspected.Image, nil
 }
 
 // retire renames the container of a node, so that a new container can use the name. The log of the old container can be

@@ -119,6 +119,13 @@ func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
 	c.Network = links.New(c)
 }
 
+// containersFor returns an empty set of containers with the run and the agent image of `a`.
+func (e *engine) containersFor(a Adoption, agentPath string) *Containers {
+	c := &Containers{}
+	c.init(e, a.RunID, a.AgentImage, agentPath)
+	return c
+}
+
 func (c *Containers) node(name string) (*node, error) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -193,23 +200,23 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 		return "", fmt.Errorf("docker: %s is not running", name)
 	}
 
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.container)
 	if request, ok := errors.AsType[*url.Error](err); ok && request.Timeout() {
 		err = request.Err // without the ID of the container, a slow daemon gives all nodes the same error, which the run prints once
 	}
 	if err != nil {
 		return "", fmt.Errorf("docker: ask the daemon for the node's address: %w", late(err))
 	}
-	if !inspected.Container.State.Running || inspected.Container.NetworkSettings == nil {
+	if !inspected.State.Running || inspected.NetworkSettings == nil {
 		n.down = time.Now()
 		return "", fmt.Errorf("docker: %s is not running", name)
 	}
 
-	if addresses := addressesOf(inspected.Container); c.self.network != "" && len(addresses) > 0 {
+	if addresses := addressesOf(inspected); c.self.network != "" && len(addresses) > 0 {
 		return netip.AddrPortFrom(addresses[0], uint16(wanted)).String(), nil
 	}
 
-	for port, bindings := range inspected.Container.NetworkSettings.Ports {
+	for port, bindings := range inspected.NetworkSettings.Ports {
 		if int(port.Num()) == wanted && len(bindings) > 0 {
 			b := bindings[0]
 			host := c.engine.publishedHost()
@@ -268,11 +275,11 @@ func (c *Containers) startProcess(ctx context.Context, n *node, start func(conte
 		return fmt.Errorf("docker: start %s: %w", n.name, late(err))
 	}
 
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return fmt.Errorf("docker: find the addresses of %s: %w", n.name, late(err))
 	}
-	return c.Return(ctx, n.name, addressesOf(inspected.Container))
+	return c.Return(ctx, n.name, addressesOf(inspected))
 }
 
 func (c *Containers) Probe(ctx context.Context, name string) (harness.Probe, error) {
@@ -289,14 +296,20 @@ func (c *Containers) Probe(ctx context.Context, name string) (harness.Probe, err
 	return probe, err
 }
 
-func (e *engine) probe(ctx context.Context, id string) (harness.Probe, error) {
+// inspect returns what the daemon knows about a container.
+func (e *engine) inspect(ctx context.Context, id string) (container.InspectResponse, error) {
 	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+	return inspected.Container, err
+}
+
+func (e *engine) probe(ctx context.Context, id string) (harness.Probe, error) {
+	inspected, err := e.inspect(ctx, id)
 	if err != nil {
 		return harness.Probe{}, fmt.Errorf("docker: probe: %w", late(err))
 	}
-	state := inspected.Container.State
+	state := inspected.State
 	if !state.Running { // a paused container is Running too
-		e.exits.Load().expect(inspected.Container.ID, state.FinishedAt)
+		e.exits.Load().expect(inspected.ID, state.FinishedAt)
 		return harness.Probe{State: harness.Exited, Exit: state.ExitCode}, nil
 	}
 	started, err := time.Parse(time.RFC3339Nano, state.StartedAt)
@@ -359,7 +372,7 @@ func (e *engine) log(ctx context.Context, id, since string, w io.Writer) error {
 func (e *engine) copyLog(ctx context.Context, id string, lines client.ContainerLogsOptions, w io.Writer) error {
 	lines.ShowStdout = true
 	lines.ShowStderr = true
-	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+	inspected, err := e.inspect(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -368,7 +381,7 @@ func (e *engine) copyLog(ctx context.Context, id string, lines client.ContainerL
 		return err
 	}
 	defer logs.Close()
-	if inspected.Container.Config.Tty { // with a TTY, stdout and stderr are one plain stream
+	if inspected.Config.Tty { // with a TTY, stdout and stderr are one plain stream
 		_, err = io.Copy(w, logs)
 		return err
 	}

@@ -45,10 +45,15 @@ func withEngine[T any](ctx context.Context, do func(*engine) (T, error)) (result
 	return result, errors.Join(err, e.close())
 }
 
+// onEngine is withEngine for a function without a result.
+func onEngine(ctx context.Context, do func(*engine) error) error {
+	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, do(e) })
+	return err
+}
+
 // Available returns nil if a Docker engine answers. The error names the engines that were tried.
 func Available(ctx context.Context) error {
-	_, err := withEngine(ctx, func(*engine) (any, error) { return nil, nil })
-	return err
+	return onEngine(ctx, func(*engine) error { return nil })
 }
 
 // Local reports whether the Docker engine runs on this machine.

@@ -69,12 +69,12 @@ func (c *Containers) ExitedAt(ctx context.Context, name string) (time.Time, erro
 	if err != nil {
 		return time.Time{}, err
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return time.Time{}, fmt.Errorf("docker: inspect %s: %w", name, late(err))
 	}
 
-	finished, err := time.Parse(time.RFC3339Nano, inspected.Container.State.FinishedAt)
+	finished, err := time.Parse(time.RFC3339Nano, inspected.State.FinishedAt)
 	if w := c.engine.exits.Load(); w != nil {
 		finished = finished.Add(-w.ahead)
 	}

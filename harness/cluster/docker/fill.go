@@ -22,25 +22,22 @@ import (
 // FillVolumes copies directories into the volumes of a project that has not started. The engine reads them, because the user may not be
 // allowed to: the data of a database belongs to the user of its container.
 func FillVolumes(ctx context.Context, a Adoption, copies []containers.Copy) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
+	return onEngine(ctx, func(e *engine) error {
+		c := e.containersFor(a, defaultAgentPath)
 		for _, wanted := range copies {
 			if err := c.fill(ctx, wanted, "/"); err != nil {
-				return nil, fmt.Errorf("docker: copy %s for the test: %w", wanted.Dir, late(err))
+				return fmt.Errorf("docker: copy %s for the test: %w", wanted.Dir, late(err))
 			}
 		}
-		return nil, nil
+		return nil
 	})
-	return err
 }
 
 // CopyFile is for the lab's own copies of projects. The engine copies a file with its owner into a new volume of the run. The result is the
 // path of the copy on the machine of the engine, because a container cannot mount one file of a volume before API 1.45.
 func CopyFile(ctx context.Context, a Adoption, file string) (string, error) {
 	return withEngine(ctx, func(e *engine) (string, error) {
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
+		c := e.containersFor(a, defaultAgentPath)
 		created, err := e.api.VolumeCreate(ctx, client.VolumeCreateOptions{Name: c.objectName(rand.Text()), Labels: c.labels("data", "")})
 		if err == nil {
 			err = c.fill(ctx, containers.Copy{Dir: file, Volume: created.Volume.Name}, copyPlace)
@@ -52,8 +49,7 @@ func CopyFile(ctx context.Context, a Adoption, file string) (string, error) {
 // IsFile is for the lab's own copies of projects. It reports whether the engine finds a regular file at a path that the user cannot see.
 func IsFile(ctx context.Context, a Adoption, name string) bool {
 	regular, err := withEngine(ctx, func(e *engine) (bool, error) {
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
+		c := e.containersFor(a, defaultAgentPath)
 		id, err := c.createReader(ctx, containers.Copy{Dir: name})
 		if err != nil {
 			return false, err

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/client"
 
 	"raftlab/internal/text/mask"
 )
@@ -24,11 +23,11 @@ func (c *Containers) Health(ctx context.Context, name string) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return Health{}, fmt.Errorf("docker: read the health of %s: %w", name, late(err))
 	}
-	state := inspected.Container.State
+	state := inspected.State
 	switch {
 	case !state.Running:
 		return Health{Ended: true}, nil

@@ -68,16 +68,15 @@ func (e *engine) findImage(ctx context.Context, name string) (Image, error) {
 // ReplaceFile builds an image with the given tag. The new image is a copy of the image `base`, in which `program` replaces
 // the file at `path`. The caller must remove the new image. If the lab is killed, SweepAbandoned removes it.
 func ReplaceFile(ctx context.Context, base, tag, path string, program []byte) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		if _, err := e.findImage(ctx, base); err != nil { // check first, because the builder pulls a missing base image
-			return nil, err
+			return err
 		}
 		// The Dockerfile sets the label first, so that SweepAbandoned also finds the images of an interrupted build.
 		recipe := fmt.Sprintf("FROM %s\nLABEL %s=%q %s=%q\nCOPY [\"program\", %q]\n",
 			base, labelRun, tag, labelOwner, scratch.Owner(), path)
-		return nil, e.build(ctx, tag, recipe, file{"program", 0o755, program})
+		return e.build(ctx, tag, recipe, file{"program", 0o755, program})
 	})
-	return err
 }
 
 func (e *engine) build(ctx context.Context, tag, recipe string, files ...file) error {
@@ -114,10 +113,9 @@ func BuildImage(ctx context.Context, tag, entryPoint string, programs map[string
 		files = append(files, file{name, 0o755, data})
 		recipe += fmt.Sprintf("COPY [%q, %q]\n", name, path)
 	}
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		return nil, e.build(ctx, tag, recipe+fmt.Sprintf("ENTRYPOINT [%q]\n", entryPoint), files...)
+	return onEngine(ctx, func(e *engine) error {
+		return e.build(ctx, tag, recipe+fmt.Sprintf("ENTRYPOINT [%q]\n", entryPoint), files...)
 	})
-	return err
 }
 
 // BuildFrom builds an image from a Dockerfile, and from the files that it names. A name that ends with a slash is a directory.
@@ -126,8 +124,7 @@ func BuildFrom(ctx context.Context, tag, recipe string, files map[string][]byte)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		all = append(all, file{name, 0o755, files[name]})
 	}
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.build(ctx, tag, recipe, all...) })
-	return err
+	return onEngine(ctx, func(e *engine) error { return e.build(ctx, tag, recipe, all...) })
 }
 
 type file struct {
@@ -154,7 +151,7 @@ func archive(all ...file) ([]byte, error) {
 
 // RemoveImage removes the image with the given tag, and the layers that no other image uses.
 func RemoveImage(ctx context.Context, tag string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.removeImage(ctx, tag) })
+	err := onEngine(ctx, func(e *engine) error { return e.removeImage(ctx, tag) })
 	if err != nil {
 		return fmt.Errorf("docker: remove image %s: %w", tag, err)
 	}

@@ -32,8 +32,7 @@ func usedAt(name string) time.Time {
 
 // RenewImage marks an image that the lab has built as used now, so that no other raftlab removes it. It leaves other images alone.
 func RenewImage(ctx context.Context, image string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.renewImage(ctx, image) })
-	return err
+	return onEngine(ctx, func(e *engine) error { return e.renewImage(ctx, image) })
 }
 
 func (e *engine) renewImage(ctx context.Context, image string) error {

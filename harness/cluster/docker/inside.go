@@ -59,11 +59,11 @@ func (in *inside) inspect(ctx context.Context, name string) (container.InspectRe
 	if err != nil {
 		return container.InspectResponse{}, err
 	}
-	inspected, err := in.c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := in.c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return container.InspectResponse{}, fmt.Errorf("docker: inspect %s: %w", name, late(err))
 	}
-	return inspected.Container, nil
+	return inspected, nil
 }
 
 // look is what State has found.

@@ -104,8 +104,8 @@ func (c *Containers) leaveNetworks() (err error) {
 // removeVolume first ends the connection that the volume records, if any.
 func (e *engine) removeVolume(ctx context.Context, name string, labels map[string]string) error {
 	if joiner, joined := labels[labelJoiner], labels[labelJoined]; joiner != "" {
-		inspected, err := e.api.ContainerInspect(ctx, joiner, client.ContainerInspectOptions{})
-		if err == nil && inspected.Container.NetworkSettings.Networks[joined] != nil {
+		inspected, err := e.inspect(ctx, joiner)
+		if err == nil && inspected.NetworkSettings.Networks[joined] != nil {
 			_, err = e.api.NetworkDisconnect(ctx, joined, client.NetworkDisconnectOptions{Container: joiner, Force: true})
 		}
 		if err != nil && !errdefs.IsNotFound(err) {

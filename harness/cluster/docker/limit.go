@@ -95,13 +95,13 @@ func (c *Containers) prepareMemory(ctx context.Context, name string) error {
 	if podman {
 		return fmt.Errorf("%w: Podman does not report whether a container has reached its memory limit; use Docker", harness.ErrUnsupported)
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.limited = inspected.Container.State.StartedAt
+	n.limited = inspected.State.StartedAt
 	return nil
 }
 
@@ -129,11 +129,11 @@ func (c *Containers) limit(ctx context.Context, name string, choose func(has con
 	if err != nil {
 		return err
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return fmt.Errorf("docker: change the limits of %s: %w", name, late(err))
 	}
-	limits, err := choose(inspected.Container.HostConfig.Resources)
+	limits, err := choose(inspected.HostConfig.Resources)
 	if err == nil && limits != nil {
 		_, err = c.engine.api.ContainerUpdate(ctx, n.id(), client.ContainerUpdateOptions{Resources: limits})
 	}
@@ -187,12 +187,12 @@ func (c *Containers) Memory(ctx context.Context, name string) (m control.Memory,
 	}
 	n.residents.evict()
 
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return m, fmt.Errorf("docker: read the memory use of %s: %w", name, late(err))
 	}
 
-	state := inspected.Container.State
+	state := inspected.State
 	n.mu.Lock()
 	limited := n.limited
 	n.mu.Unlock()
@@ -218,8 +218,8 @@ func (c *Containers) Memory(ctx context.Context, name string) (m control.Memory,
 	}
 	m.Used = stats.MemoryStats.Usage
 	if m.Scarce, err = c.limitReached(ctx, n, state.StartedAt); err != nil {
-		now, failed := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
-		stillRuns := failed == nil && now.Container.State.StartedAt == state.StartedAt && now.Container.State.Running
+		now, failed := c.engine.inspect(ctx, n.id())
+		stillRuns := failed == nil && now.State.StartedAt == state.StartedAt && now.State.Running
 		if stillRuns {
 			return m, fmt.Errorf("docker: read how often %s has reached its memory limit: %w", name, late(err))
 		} // otherwise, the process has ended meanwhile, and the agent with it

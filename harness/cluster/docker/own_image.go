@@ -63,8 +63,7 @@ func BuildNodeImage(ctx context.Context, tag string, source fs.FS, raftd, agent 
 	if err != nil {
 		return fmt.Errorf("docker: build %s: %w", tag, err)
 	}
-	_, err = withEngine(ctx, func(e *engine) (any, error) { return nil, node.build(ctx, e, tag) })
-	return err
+	return onEngine(ctx, func(e *engine) error { return node.build(ctx, e, tag) })
 }
 
 // AgentImage returns an image with the agent of this raftlab.

@@ -94,12 +94,12 @@ func ProjectName(runID string) string {
 func RunningProject(ctx context.Context, ids []string) (string, error) {
 	return withEngine(ctx, func(e *engine) (string, error) {
 		for _, id := range ids {
-			inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+			inspected, err := e.inspect(ctx, id)
 			if err != nil {
 				return "", fmt.Errorf("docker: inspect %s: %w", id, err)
 			}
-			if inspected.Container.State.Running && isReplica(inspected.Container.Config.Labels) {
-				return inspected.Container.Config.Labels[composeProject], nil
+			if inspected.State.Running && isReplica(inspected.Config.Labels) {
+				return inspected.Config.Labels[composeProject], nil
 			}
 		}
 		return "", nil

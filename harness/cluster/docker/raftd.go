@@ -8,7 +8,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/client"
 
 	"raftlab/internal/backend/containers"
 )
@@ -43,7 +42,7 @@ func (e *engine) raftdNodes(ctx context.Context, all []container.Summary) (nodes
 			continue
 		}
 
-		inspected, err := e.api.ContainerInspect(ctx, listed.ID, client.ContainerInspectOptions{})
+		inspected, err := e.inspect(ctx, listed.ID)
 		if errdefs.IsNotFound(err) { // it was removed meanwhile
 			continue
 		}
@@ -51,9 +50,9 @@ func (e *engine) raftdNodes(ctx context.Context, all []container.Summary) (nodes
 			return nil, fmt.Errorf("docker: inspect a container: %w", late(err))
 		}
 
-		_, raftd := raftdIn(inspected.Container)
+		_, raftd := raftdIn(inspected)
 		if raftd != nil {
-			nodes = append(nodes, inspected.Container)
+			nodes = append(nodes, inspected)
 		}
 	}
 	return nodes, nil

@@ -113,11 +113,10 @@ func (c *Containers) WipeRaftd(ctx context.Context, name string) error {
 
 // createRaftd creates the container of an empty node, and does not start it.
 func (c *Containers) createRaftd(ctx context.Context, name, modelID string, port int, place harness.Node) (id string, err error) {
-	inspected, err := c.engine.api.ContainerInspect(ctx, modelID, client.ContainerInspectOptions{})
+	model, err := c.engine.inspect(ctx, modelID)
 	if err != nil {
 		return "", fmt.Errorf("docker: inspect the model for %s: %w", place.Name, late(err))
 	}
-	model := inspected.Container
 	wrapper, raftd := raftdIn(model)
 	err = checkModel(model, raftd, port)
 	if err != nil {

@@ -23,13 +23,12 @@ func CheckReach(ctx context.Context, o Options) error {
 	if err := o.defaults(); err != nil {
 		return err
 	}
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		if e.overSSH() {
-			return nil, errSSH
+			return errSSH
 		}
-		return nil, e.reach(ctx, o)
+		return e.reach(ctx, o)
 	})
-	return err
 }
 
 // checkDistant refuses an engine on another machine whose containers are out of reach. The run would wait, and then blame a node.

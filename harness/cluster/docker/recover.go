@@ -51,27 +51,25 @@ const (
 //
 // If another run may still be testing the project, Record removes its volume again and returns the error of CheckUnused.
 func Record(ctx context.Context, a Adoption) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		_, err := e.api.VolumeCreate(ctx, client.VolumeCreateOptions{Name: recordName(a.RunID), Labels: map[string]string{
 			labelRun: a.RunID, labelRole: "project", labelOwner: scratch.Owner(),
 			labelProject: a.Project, labelServices: strings.Join(a.Services, ","), labelImage: a.AgentImage,
 		}})
 		if err != nil {
-			return nil, fmt.Errorf("docker: record the project %s: %w", a.Project, late(err))
+			return fmt.Errorf("docker: record the project %s: %w", a.Project, late(err))
 		}
 		used := e.checkUnused(ctx, a.Project, a.RunID) // after VolumeCreate, because another run can begin at the same time
 		if used != nil {
 			_, err = e.api.VolumeRemove(ctx, recordName(a.RunID), client.VolumeRemoveOptions{})
 		}
-		return nil, errors.Join(used, err)
+		return errors.Join(used, err)
 	})
-	return err
 }
 
 // CheckUnused returns an error that wraps control.ErrInUse if a run other than runID may still be testing the compose project.
 func CheckUnused(ctx context.Context, project, runID string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.checkUnused(ctx, project, runID) })
-	return err
+	return onEngine(ctx, func(e *engine) error { return e.checkUnused(ctx, project, runID) })
 }
 
 func (e *engine) checkUnused(ctx context.Context, project, runID string) error {
@@ -99,14 +97,14 @@ const labelStarted = "raftlab.started"
 // recordKill creates a volume with labels that name the process that the lab is about to kill. If the lab itself is killed, Sweep
 // starts the node again, but no node that the user has stopped.
 func (c *Containers) recordKill(ctx context.Context, n *node) error {
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return err
 	}
 
 	name := c.objectName(n.name + "-killed")
 	labels := c.labels("killed", n.name)
-	labels[labelStarted] = inspected.Container.State.StartedAt
+	labels[labelStarted] = inspected.State.StartedAt
 	if _, err := c.engine.api.VolumeRemove(ctx, name, client.VolumeRemoveOptions{}); err != nil && !errdefs.IsNotFound(err) {
 		return err
 	}
@@ -129,16 +127,16 @@ func (c *Containers) killed(ctx context.Context) (killed []string, err error) {
 
 	running, stopped := false, false
 	for name, n := range c.known {
-		inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+		inspected, err := c.engine.inspect(ctx, n.id())
 		if err != nil {
 			return nil, fmt.Errorf("docker: inspect %s: %w", name, late(err))
 		}
-		state := inspected.Container.State
+		state := inspected.State
 		switch {
 		case n.own: // the sweep removes it
 		case state.Running:
 			running = true
-		case state.StartedAt == started[name], state.OOMKilled && limitedByLab(inspected.Container.HostConfig.Memory):
+		case state.StartedAt == started[name], state.OOMKilled && limitedByLab(inspected.HostConfig.Memory):
 			killed = append(killed, name)
 		default:
 			stopped = true
@@ -195,9 +193,9 @@ func (e *engine) healLasting(ctx context.Context, runID string) error {
 		if found.Labels[labelOwner] != "" {
 			continue
 		}
-		inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
+		inspected, err := e.inspect(ctx, found.ID)
 		if err == nil {
-			err = links.RestoreAt(ctx, e.agent(found.ID, inspected.Container.Path).Run)
+			err = links.RestoreAt(ctx, e.agent(found.ID, inspected.Path).Run)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("heal %s: %w", found.Labels[labelNode], late(err)))

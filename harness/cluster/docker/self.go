@@ -78,19 +78,19 @@ func (e *engine) paths(ctx context.Context) (projectcopy.Paths, error) {
 	if err != nil || lab.container == "" {
 		return nil, err
 	}
-	inspected, err := e.api.ContainerInspect(ctx, lab.container, client.ContainerInspectOptions{})
+	inspected, err := e.inspect(ctx, lab.container)
 	if err != nil {
 		return nil, fmt.Errorf("docker: inspect the container of the lab: %w", late(err))
 	}
 
 	paths := projectcopy.Paths{}
-	if driver := inspected.Container.GraphDriver; driver != nil { // only the overlay drivers name the root of a container
+	if driver := inspected.GraphDriver; driver != nil { // only the overlay drivers name the root of a container
 		paths["/"] = driver.Data["MergedDir"]
 	}
-	for _, m := range inspected.Container.Mounts {
+	for _, m := range inspected.Mounts {
 		paths[m.Destination] = m.Source
 	}
-	for _, dir := range tmpfsOf(inspected.Container) {
+	for _, dir := range tmpfsOf(inspected) {
 		paths[dir] = ""
 	}
 	return paths, nil

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 	"golang.org/x/sys/unix"
 
@@ -25,11 +24,11 @@ func (c *Containers) StopRule(ctx context.Context, name string) (rule control.St
 	if err != nil {
 		return rule, err
 	}
-	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	inspected, err := c.engine.inspect(ctx, n.id())
 	if err != nil {
 		return rule, fmt.Errorf("docker: inspect %s: %w", name, late(err))
 	}
-	config := inspected.Container.Config
+	config := inspected.Config
 	rule.Grace = containers.UsualGrace
 	if config.StopTimeout != nil {
 		rule.Grace = time.Duration(*config.StopTimeout) * time.Second

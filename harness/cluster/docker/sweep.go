@@ -51,16 +51,15 @@ func (e *engine) healAndSweep(ctx context.Context, runID string) ([]string, erro
 
 // CheckEnded returns an error if the lab process of the run certainly runs on this machine.
 func CheckEnded(ctx context.Context, runID string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
+	return onEngine(ctx, func(e *engine) error {
 		all, err := e.objects(ctx, labelRun+"="+runID)
 		for _, o := range all {
 			if _, running := scratch.Running(o.labels[labelOwner]); running {
-				return nil, errors.New(advice(runID, o.labels[labelOwner]))
+				return errors.New(advice(runID, o.labels[labelOwner]))
 			}
 		}
-		return nil, err
+		return err
 	})
-	return err
 }
 
 // abandonedTimeout limits the removal of one run. Each new run begins with it, so a container that hangs would hold up all of them.

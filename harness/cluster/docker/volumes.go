@@ -38,23 +38,22 @@ func PutOnDisks(ctx context.Context, a Adoption) error {
 			a.Project)
 	}
 
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		c := &Containers{}
-		c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
+	return onEngine(ctx, func(e *engine) error {
+		c := e.containersFor(a, cmp.Or(a.AgentPath, defaultAgentPath))
 		nodes, others, err := e.created(ctx, a)
 		if err != nil {
-			return nil, err
+			return err
 		}
 
 		chosen := make([][]string, len(nodes))
 		for i, n := range nodes {
 			if chosen[i], err = ownVolumes(n, nodes, others); err != nil {
-				return nil, fmt.Errorf("docker: %s: %w", n.Config.Labels[composeService], err)
+				return fmt.Errorf("docker: %s: %w", n.Config.Labels[composeService], err)
 			}
 		}
 
 		if err := c.prepareDisks(ctx); err != nil {
-			return nil, err
+			return err
 		}
 
 		var replacing errgroup.Group
@@ -72,9 +71,8 @@ func PutOnDisks(ctx context.Context, a Adoption) error {
 				return nil
 			})
 		}
-		return nil, replacing.Wait()
+		return replacing.Wait()
 	})
-	return err
 }
 
 // created returns the containers of a project.
@@ -85,15 +83,15 @@ func (e *engine) created(ctx context.Context, a Adoption) (nodes, others []conta
 	}
 	a.partial = true // Adopt reports a wrong name
 	for _, found := range containers {
-		inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
+		inspected, err := e.inspect(ctx, found.ID)
 		if err != nil {
 			return nil, nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
 		}
 		service := found.Labels[composeService]
 		if chosen, _ := a.Select([]string{service}); isReplica(found.Labels) && (chosen[service] || len(a.Services) == 0) {
-			nodes = append(nodes, inspected.Container)
+			nodes = append(nodes, inspected)
 		} else {
-			others = append(others, inspected.Container)
+			others = append(others, inspected)
 		}
 	}
 	return nodes, others, nil
