@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"raftlab/internal/sorted"
 )
 
 // Proposal describes the first test of a system.
@@ -109,8 +111,8 @@ func (p *Proposal) chooseLogin(k kind, nodes []Service) {
 // read the value of NAME from the file that NAME_FILE names.
 func lookUp(login map[string]string, nodes []Service) (values map[string]string, missing []string) {
 	values = map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(login)) {
-		variable, file := login[name], login[name]+"_FILE"
+	for name, variable := range sorted.All(login) {
+		file := variable + "_FILE"
 		for _, node := range nodes {
 			node = node.asWritten()
 			if value := node.Environment[variable]; value != "" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"raftlab/internal/history/bank"
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 	"raftlab/linearizability/transactions"
 )
@@ -137,12 +137,12 @@ func (b *ledger) check(ops []linearizability.Operation, f *findings) {
 		}
 		f.reads++
 		sum, before := int64(0), len(f.found)
-		for _, account := range slices.Sorted(maps.Keys(balances)) {
-			if balances[account] == nil {
+		for account, balance := range sorted.All(balances) {
+			if balance == nil {
 				f.add("nil-balance", op, nil, "%s: account %s has no balance", op.Name(), account)
 				break
 			}
-			sum += *balances[account]
+			sum += *balance
 		}
 		switch {
 		case len(f.found) > before:
@@ -156,9 +156,9 @@ func (b *ledger) check(ops []linearizability.Operation, f *findings) {
 		case sum != b.total:
 			f.add("wrong-total", op, nil, "%s: the total is %d, but must be %d", op.Says(), sum, b.total)
 		}
-		for _, account := range slices.Sorted(maps.Keys(balances)) {
-			if balance := *balances[account]; balance < 0 && !b.credit {
-				f.add("negative-balance", op, nil, "%s: the balance of account %s is %d", op.Name(), account, balance)
+		for account, balance := range sorted.All(balances) {
+			if *balance < 0 && !b.credit {
+				f.add("negative-balance", op, nil, "%s: the balance of account %s is %d", op.Name(), account, *balance)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/internal/history/calls"
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -263,8 +264,7 @@ func (f *feed) state(watch *operation, m calls.Message) {
 	if m.State == nil {
 		return
 	}
-	for _, key := range slices.Sorted(maps.Keys(m.State)) {
-		value := m.State[key]
+	for key, value := range sorted.All(m.State) {
 		c := f.writer(watch, key, value)
 		if c == nil {
 			return

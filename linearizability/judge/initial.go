@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -49,8 +49,7 @@ func sightings(ops []linearizability.Operation) []sighting {
 		}
 	}
 	var all []sighting
-	for _, key := range slices.Sorted(maps.Keys(starts)) {
-		s := starts[key]
+	for key, s := range sorted.All(starts) {
 		written := map[string]time.Duration{} // when the first write of each value was called
 		for _, op := range slices.Backward(s.ops) {
 			// Most failed cas found another value, and wrote nothing.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"raftlab/internal/history/calls"
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -94,8 +94,8 @@ func lateRenewals(ops []operation, byToken map[int]*grant, renewed []linearizabi
 	proofs := map[*operation]*operation{} // by renewal
 
 	holders := slices.Clone(renewed) // a renewal also shows a holder whose grant has an unknown outcome
-	for _, token := range slices.Sorted(maps.Keys(byToken)) {
-		holders = append(holders, linearizability.Placed{Op: byToken[token].op, Position: token})
+	for token, g := range sorted.All(byToken) {
+		holders = append(holders, linearizability.Placed{Op: g.op, Position: token})
 	}
 	linearizability.OutOfOrder(holders, func(earlier, later linearizability.Placed) { proofs[later.Op] = earlier.Op })
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -73,12 +73,12 @@ func doubtfulNil(op linearizability.Operation) bool {
 // counted lists the patterns with the number of their keys, such as "lost-write on 1 key, stale-read on 3 keys".
 func counted(violations map[linearizability.Pattern]int) string {
 	var parts []string
-	for _, pattern := range slices.Sorted(maps.Keys(violations)) {
+	for pattern, count := range sorted.All(violations) {
 		keys := "keys"
-		if violations[pattern] == 1 {
+		if count == 1 {
 			keys = "key"
 		}
-		parts = append(parts, fmt.Sprintf("%s on %d %s", pattern, violations[pattern], keys))
+		parts = append(parts, fmt.Sprintf("%s on %d %s", pattern, count, keys))
 	}
 	return strings.Join(parts, ", ")
 }

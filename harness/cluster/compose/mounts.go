@@ -15,6 +15,7 @@ import (
 
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/sorted"
 )
 
 // This file replaces the mounts through which a copy could change the files of the user.
@@ -150,8 +151,8 @@ func (p *privateCopy) planFolders() error {
 			p.Folders = append(p.Folders, projectcopy.NewFolder(dir, views, p.run))
 		}
 	}
-	for _, dir := range slices.Sorted(maps.Keys(p.volumes)) {
-		addDir(dir, dir, p.volumes[dir])
+	for dir, volume := range sorted.All(p.volumes) {
+		addDir(dir, dir, volume)
 	}
 	for _, name := range p.project.VolumeNames() {
 		if dir := projectcopy.BoundDir(p.project.Volumes[name]); dir != "" {

@@ -18,6 +18,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 	"raftlab/internal/text/suggest"
 )
 
@@ -294,9 +295,9 @@ func (a Adoption) portOf(name, service string) int {
 	if port := cmp.Or(a.Ports[name], a.Ports[service]); port != 0 {
 		return port
 	}
-	for _, pattern := range slices.Sorted(maps.Keys(a.Ports)) {
+	for pattern, port := range sorted.All(a.Ports) {
 		if match, _ := path.Match(pattern, service); match { // an invalid pattern matches nothing
-			return a.Ports[pattern]
+			return port
 		}
 	}
 	return a.Port

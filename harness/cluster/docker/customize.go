@@ -21,6 +21,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // With returns the backend with options of testcontainers for each node, such as WithFiles, WithEnv and WithWaitStrategy:
@@ -195,8 +196,8 @@ func guarded[T any](own, user func(*T), changed *[]string, settings func(*T) map
 		user(config)
 
 		after := settings(config)
-		for _, name := range slices.Sorted(maps.Keys(before)) {
-			if before[name] != after[name] {
+		for name, value := range sorted.All(before) {
+			if value != after[name] {
 				*changed = append(*changed, name)
 			}
 		}

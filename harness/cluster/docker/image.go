@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client/pkg/jsonmessage"
 
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sorted"
 )
 
 type ImageMissing struct{ Image string }
@@ -121,8 +122,8 @@ func BuildImage(ctx context.Context, tag, entryPoint string, programs map[string
 // BuildFrom builds an image from a Dockerfile, and from the files that it names. A name that ends with a slash is a directory.
 func BuildFrom(ctx context.Context, tag, recipe string, files map[string][]byte) error {
 	var all []file
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		all = append(all, file{name, 0o755, files[name]})
+	for name, content := range sorted.All(files) {
+		all = append(all, file{name, 0o755, content})
 	}
 	return onEngine(ctx, func(e *engine) error { return e.build(ctx, tag, recipe, all...) })
 }

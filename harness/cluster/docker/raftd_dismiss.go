@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -14,6 +13,7 @@ import (
 
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/sets"
+	"raftlab/internal/sorted"
 )
 
 // This file takes the lab's members out of the user's running cluster. A container that merely disappeared would stay a voter for good.
@@ -61,15 +61,15 @@ func (e *engine) dismiss(ctx context.Context, all []object) (names []string, _ e
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		labels := members[name][0].labels
+	for name, objects := range sorted.All(members) {
+		labels := objects[0].labels
 
 		// A leader hands over when it is removed, so the removal comes first. The node may be about to join, so a second one follows.
 		err := e.expel(ctx, labels)
 		if err != nil {
 			return names, err
 		}
-		_, _ = e.api.ContainerKill(ctx, members[name][0].name, client.ContainerKillOptions{}) // it may have exited, or be gone
+		_, _ = e.api.ContainerKill(ctx, objects[0].name, client.ContainerKillOptions{}) // it may have exited, or be gone
 		err = e.expel(ctx, labels)
 		if err != nil {
 			return names, err

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sorted"
 )
 
 const (
@@ -88,8 +89,8 @@ func SweepAbandoned(ctx context.Context) (removed, kept []string, err error) {
 		errs = append(errs, err)
 	}
 
-	for _, run := range slices.Sorted(maps.Keys(owners)) {
-		kept = append(kept, advice(run, owners[run]))
+	for run, owner := range sorted.All(owners) {
+		kept = append(kept, advice(run, owner))
 	}
 	return removed, kept, errors.Join(errs...)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/virtual/bubble"
 )
@@ -176,7 +176,7 @@ func (c *Cluster) add() member {
 
 func (c *Cluster) addAt(name string, port int, beside bool) member {
 	c.mu.Lock()
-	others := sorted(c.members)
+	others := sorted.Values(c.members)
 	c.mu.Unlock()
 
 	address := fmt.Sprintf("%s:%d", name, port)
@@ -311,7 +311,7 @@ func (c *Cluster) end(ctx context.Context) {
 func (c *Cluster) processes() (all []*process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, m := range sorted(c.members) {
+	for _, m := range sorted.Values(c.members) {
 		if m.proc != nil {
 			all = append(all, m.proc)
 		}
@@ -335,13 +335,4 @@ func (c *Cluster) unfinished() (left []string) {
 		}
 	}
 	return left
-}
-
-// sorted returns the values of a map in the order of their keys, because runs must be repeatable.
-func sorted[K cmp.Ordered, V any](m map[K]V) []V {
-	values := make([]V, 0, len(m))
-	for _, key := range slices.Sorted(maps.Keys(m)) {
-		values = append(values, m[key])
-	}
-	return values
 }

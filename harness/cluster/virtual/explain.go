@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"raftlab/internal/sorted"
 )
 
 // Explain returns the mistake in Run that probably kept the latest cluster from its work, or nil. It needs a Backend from WithSeed.
@@ -55,7 +57,7 @@ func (c *Cluster) unconnected() error {
 // unaffected returns an error if a fault has changed a clock or a disk, but no node has ever used its clock or its disk.
 func (c *Cluster) unaffected() (err error) {
 	c.mu.Lock()
-	members := sorted(c.members)
+	members := sorted.Values(c.members)
 	c.mu.Unlock()
 
 	var skewed, read, broken, written bool

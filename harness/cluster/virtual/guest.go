@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/supervisor"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -252,7 +253,7 @@ func (g *guest) finish(signal syscall.Signal) {
 	g.quit.Store(!g.ended())
 	g.end(exit)
 	g.endJobs()
-	for _, s := range sorted(g.sockets) {
+	for _, s := range sorted.Values(g.sockets) {
 		s.close(false)
 	}
 	g.loopback.Kill()

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/sorted"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/wire"
 )
@@ -97,7 +98,7 @@ func (g *guest) endJobs() {
 	g.jobs = nil
 	g.k.mu.Unlock()
 
-	for _, j := range sorted(jobs) {
+	for _, j := range sorted.Values(jobs) {
 		j.end(killedExit)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/sorted"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/virtual/wire"
 )
@@ -42,7 +43,7 @@ func (s *socket) noteReply() {
 func (g *guest) describeRequest() string {
 	var oldest request
 	latest := g.answered
-	for _, s := range sorted(g.sockets) {
+	for _, s := range sorted.Values(g.sockets) {
 		r := s.pending
 		if r.from.Equal(g.k.clients) && (oldest.text == "" || r.at.Before(oldest.at)) {
 			oldest = r

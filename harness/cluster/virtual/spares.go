@@ -5,6 +5,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sorted"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -12,7 +13,7 @@ func isSpare(m machine.Machine) bool { return m.Spare }
 
 // firstMachines returns the names of the machines that start with the cluster.
 func (c *programs) firstMachines() (names []string) {
-	for _, k := range sorted(c.keepers) {
+	for _, k := range sorted.Values(c.keepers) {
 		if !k.machine.Spare {
 			names = append(names, k.machine.Name)
 		}
@@ -38,7 +39,7 @@ func (c *programs) takeSpare() (node harness.Node, found bool) {
 	c.Cluster.mu.Lock()
 	defer c.Cluster.mu.Unlock()
 
-	for _, m := range sorted(c.members) {
+	for _, m := range sorted.Values(c.members) {
 		k := c.keepers[m.node.Name]
 		if m.beside && k != nil && k.machine.Spare {
 			m.beside = false

@@ -1,13 +1,12 @@
 package virtual
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"syscall"
 	"time"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // cost is what a run has needed. It is complete when the conductor is closed.
@@ -38,8 +37,8 @@ func (c *programs) Speed() control.Speed {
 	speed := control.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}
 
 	most := 0
-	for _, node := range slices.Sorted(maps.Keys(cost.sent)) {
-		if sent := cost.sent[node]; sent > most && cost.virtual > 0 {
+	for node, sent := range sorted.All(cost.sent) {
+		if sent > most && cost.virtual > 0 {
 			most = sent
 			speed.Busiest = node
 			speed.MessagesPerSecond = math.Round(float64(sent) / cost.virtual.Seconds())

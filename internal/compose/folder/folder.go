@@ -18,6 +18,7 @@ import (
 
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/host/ownname"
+	"raftlab/internal/sorted"
 	"raftlab/internal/text/complaint"
 )
 
@@ -166,8 +167,8 @@ func (f *Folder) Written() Description { return f.written }
 
 // Env returns the variables for docker compose and for the client, each as NAME=value.
 func (f *Folder) Env() (all []string) {
-	for _, name := range slices.Sorted(maps.Keys(f.Environment)) {
-		all = append(all, name+"="+f.Environment[name])
+	for name, value := range sorted.All(f.Environment) {
+		all = append(all, name+"="+value)
 	}
 	return all
 }

@@ -2,15 +2,14 @@ package folder
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/xraftlab"
+	"raftlab/internal/sorted"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/text/suggest"
 )
@@ -107,8 +106,7 @@ func (a *API) with(variant *API) *API {
 
 // interpolate replaces the variables, and tells package mask the secrets.
 func (a *API) interpolate(substitute func(what, text string) string) error {
-	for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
-		field := a.Fields[name]
+	for name, field := range sorted.All(a.Fields) {
 		known, _ := xraftlab.FindHTTP(name)
 		for i, written := range field.Values {
 			if known.Form == xraftlab.Path && strings.HasPrefix(written, "$.") {

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"raftlab/internal/sorted"
 )
 
 // This file lets raftlab init change the field http or grpc in the user's compose file. It keeps all other lines as they are.
@@ -45,15 +47,15 @@ func ReplaceHTTP(path string, fields map[string]string) error {
 		delete(section, key.Value)
 
 		var added []string
-		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			value, _ := yaml.Marshal(fields[name]) // cannot fail for a string
+		for name, text := range sorted.All(fields) {
+			value, _ := yaml.Marshal(text) // cannot fail for a string
 			line := indent + name + ": " + strings.TrimSpace(string(value))
 			if _, exists := section[name]; !exists {
 				added = append(added, line)
 			} else if i := slices.IndexFunc(lines, func(old string) bool { return strings.HasPrefix(old, indent+name+":") }); i >= 0 {
 				lines[i] = line
 			}
-			section[name] = fields[name]
+			section[name] = text
 		}
 		return slices.Insert(lines, key.Line-1, added...), nil
 	})

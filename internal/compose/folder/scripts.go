@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -15,6 +14,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"mvdan.cc/sh/v3/syntax"
+
+	"raftlab/internal/sorted"
 )
 
 // CheckScripts returns an error if the load or an invariant starts a script of the folder that cannot run in its container. The shell
@@ -39,13 +40,11 @@ func (f *Folder) CheckScripts(project *types.Project) error {
 // placed returns the commands of an application, in a fixed order.
 func (d Description) placed() (all []Placed) {
 	all = slices.Clone(d.Setup)
-	for _, service := range slices.Sorted(maps.Keys(d.Load)) {
-		all = append(all, Placed{service, d.Load[service]})
+	for service, load := range sorted.All(d.Load) {
+		all = append(all, Placed{service, load})
 	}
 	for _, rules := range []map[string]Placed{d.Requests, d.Always, d.Eventually} {
-		for _, name := range slices.Sorted(maps.Keys(rules)) {
-			all = append(all, rules[name])
-		}
+		all = append(all, sorted.Values(rules)...)
 	}
 	return all
 }

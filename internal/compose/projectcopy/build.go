@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/internal/sorted"
 )
 
 // Builder builds images of a project under the names of the lab, each after its bases, and each once.
@@ -107,8 +108,8 @@ func (b *Builder) options(r *Recipe) (args []string) {
 	add("--network", build.Network)
 	add("--build-arg", slices.Sorted(slices.Values(build.Args.ToMapping().Values()))...)
 	add("--add-host", slices.Sorted(slices.Values(build.ExtraHosts.AsList(":")))...)
-	for _, name := range slices.Sorted(maps.Keys(r.Contexts)) {
-		add("--build-context", name+"="+r.Contexts[name])
+	for name, source := range sorted.All(r.Contexts) {
+		add("--build-context", name+"="+source)
 	}
 
 	for _, key := range build.SSH {

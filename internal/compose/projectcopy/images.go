@@ -5,12 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
+
+	"raftlab/internal/sorted"
 )
 
 // Repository has the images that the lab builds for copies, so that no name of the user moves. No registry can have it (RFC 2606).
@@ -75,9 +76,9 @@ func baseNamed(project *types.Project, user types.ServiceConfig, image string) (
 		return base, false
 	}
 	for _, services := range []types.Services{project.Services, project.DisabledServices} {
-		for _, name := range slices.Sorted(maps.Keys(services)) {
-			if Builds(project, services[name], image) {
-				return services[name], true
+		for _, service := range sorted.Values(services) {
+			if Builds(project, service, image) {
+				return service, true
 			}
 		}
 	}

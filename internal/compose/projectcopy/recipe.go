@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
 	"github.com/moby/buildkit/frontend/dockerfile/shell"
+
+	"raftlab/internal/sorted"
 )
 
 // Recipe is the build of a service in the copy. Where the project refers to an image that it builds itself, the recipe has the lab's
@@ -30,8 +31,8 @@ type Recipe struct {
 // RecipeOf returns the recipe of a service with the field `build`. It leaves a Dockerfile that it cannot read to the builder.
 func RecipeOf(project *types.Project, s types.ServiceConfig) *Recipe {
 	r := &Recipe{project: project, service: s, Contexts: types.Mapping{}}
-	for _, name := range slices.Sorted(maps.Keys(s.Build.AdditionalContexts)) {
-		r.Contexts[name] = r.context(s.Build.AdditionalContexts[name])
+	for name, source := range sorted.All(s.Build.AdditionalContexts) {
+		r.Contexts[name] = r.context(source)
 	}
 
 	text := []byte(s.Build.DockerfileInline)

@@ -1,10 +1,10 @@
 package control
 
 import (
-	"maps"
 	"slices"
 
 	"raftlab/harness"
+	"raftlab/internal/sorted"
 )
 
 // Accompanied is a Cluster with services that are not nodes, but on which the nodes may depend, such as the etcd in which Patroni
@@ -45,8 +45,8 @@ func Bystanders(c harness.Cluster) map[string]Bystander {
 // Logged returns the names of all that have a log: the nodes, including dropped ones, and the services.
 func Logged(c harness.Cluster) []string {
 	names, bystanders := slices.Concat(NamesWithDropped(c), Services(c)), Bystanders(c)
-	for _, name := range slices.Sorted(maps.Keys(bystanders)) {
-		if bystanders[name].Ran {
+	for name, bystander := range sorted.All(bystanders) {
+		if bystander.Ran {
 			names = append(names, name)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -231,17 +232,17 @@ func endpointOf(c harness.Cluster, node string) func(context.Context) (string, e
 
 // close keeps one order, because Close may take time, and a run in virtual time must repeat.
 func (w *worker) close() {
-	for _, node := range slices.Sorted(maps.Keys(w.clients)) {
-		w.clients[node].Close()
+	for _, client := range sorted.Values(w.clients) {
+		client.Close()
 	}
 }
 
 // choose sets the node for the next operation, and closes the connections to dropped nodes.
 func (w *worker) choose() {
 	members := control.Names(w.load.cluster)
-	for _, node := range slices.Sorted(maps.Keys(w.clients)) {
+	for node, client := range sorted.All(w.clients) {
 		if !slices.Contains(members, node) {
-			w.clients[node].Close()
+			client.Close()
 			delete(w.clients, node)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )
@@ -198,8 +198,7 @@ func ReadLogs(ctx context.Context, c harness.Cluster, s harness.System) (logs []
 		return nil, nil, fmt.Errorf("%w: %s has no ReadLog method", harness.ErrUnsupported, s.Name())
 	}
 	answers, failed := AskAll(ctx, c, control.Names(c), reader.ReadLog)
-	for _, node := range slices.Sorted(maps.Keys(answers)) {
-		log := answers[node]
+	for node, log := range sorted.All(answers) {
 		log.Node = node
 		logs = append(logs, log)
 	}

@@ -3,9 +3,10 @@ package calls
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+
+	"raftlab/internal/sorted"
 )
 
 // These are the functions of the workload trees. Each has a TreeRequest as its input, and a TreeReply as its output.
@@ -156,8 +157,8 @@ func (r Result) String() string {
 	var parts []string
 	if r.Keys != nil {
 		var keys []string
-		for _, name := range slices.Sorted(maps.Keys(r.Keys)) {
-			keys = append(keys, name+r.Keys[name].String())
+		for name, key := range sorted.All(r.Keys) {
+			keys = append(keys, name+key.String())
 		}
 		parts = append(parts, "{"+strings.Join(keys, ", ")+"}")
 	}

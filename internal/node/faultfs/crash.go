@@ -4,6 +4,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+
+	"raftlab/internal/sorted"
 )
 
 // survivors chooses the unsynced changes that survive a power loss. Crash and CutPower differ only in this choice.
@@ -19,16 +21,14 @@ type survivors interface {
 // the stored plans of the simulator depend on the order of their random numbers.
 func (m *Mem) after(s survivors) map[string]*memDir {
 	dirs, crashed := map[string]*memDir{}, map[*inode]*inode{}
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		old := m.dirs[path]
+	for path, old := range sorted.All(m.dirs) {
 		names, survives := maps.Clone(old.synced), s.names()
 		for i, step := range old.pending {
 			if survives(i, len(old.pending)) {
 				old.apply(step, names)
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			file := names[name]
+		for name, file := range sorted.All(names) {
 			if crashed[file] == nil {
 				crashed[file] = file.after(s)
 			}

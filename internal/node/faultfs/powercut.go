@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+
+	"raftlab/internal/sorted"
 )
 
 // PowerCut says what a simulated power cut does to unsynced changes. The zero value removes all of them.
@@ -66,11 +68,10 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 
 	names := map[*inode]string{}
 	var pending []dirStep // in the order of Mem.after
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		d := m.dirs[path]
+	for _, d := range sorted.Values(m.dirs) {
 		pending = append(pending, d.pending...)
-		for _, name := range slices.Sorted(maps.Keys(d.names)) {
-			names[d.names[name]] = name
+		for name, file := range sorted.All(d.names) {
+			names[file] = name
 		}
 	}
 
@@ -123,8 +124,7 @@ func (m *Mem) replayJournal(some bool, rng *rand.Rand, lost *Lost) {
 	if some {
 		last += rng.IntN(m.steps - last + 1)
 	}
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		d := m.dirs[path]
+	for _, d := range sorted.Values(m.dirs) {
 		for _, s := range d.pending {
 			if s.number <= last {
 				d.apply(s, d.synced)
@@ -206,9 +206,8 @@ func (m *Mem) flip(cut PowerCut, rng *rand.Rand, lost *Lost) {
 	if cut.Flip == 0 {
 		return
 	}
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		for _, name := range slices.Sorted(maps.Keys(m.dirs[path].names)) {
-			file := m.dirs[path].names[name]
+	for _, d := range sorted.Values(m.dirs) {
+		for name, file := range sorted.All(d.names) {
 			for offset, b := range slices.Concat(file.data...) {
 				if b != 0 && strings.HasSuffix(name, cut.In) {
 					places = append(places, place{file, name, int64(offset)})
@@ -261,10 +260,9 @@ func (m *Mem) Used() int64 {
 
 // each visits the files in the order of their paths.
 func (m *Mem) each(do func(*inode)) {
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		names := m.dirs[path].names
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			do(names[name])
+	for _, d := range sorted.Values(m.dirs) {
+		for _, file := range sorted.Values(d.names) {
+			do(file)
 		}
 	}
 }

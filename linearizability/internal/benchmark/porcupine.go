@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"hash/maphash"
-	"maps"
 	"runtime/metrics"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 )
 
@@ -95,16 +95,13 @@ var queueModel = porcupine.Model{
 	},
 }
 
-func byKey(history []porcupine.Operation) (parts [][]porcupine.Operation) {
+func byKey(history []porcupine.Operation) [][]porcupine.Operation {
 	keys := map[string][]porcupine.Operation{}
 	for _, op := range history {
 		key := op.Input.(*request).key
 		keys[key] = append(keys[key], op)
 	}
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		parts = append(parts, keys[key])
-	}
-	return parts
+	return sorted.Values(keys)
 }
 
 // checkPlain returns the verdict on the plain model: by porcupine, or by CheckPorcupine with or without marks.

@@ -10,6 +10,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"raftlab/internal/sorted"
 )
 
 // Call is an operation of a client.
@@ -42,8 +44,8 @@ func Orders(calls []Call) (orders []func() []Call) {
 	}
 
 	found := ties{calls: calls, ranks: map[int]int{}, clients: map[time.Duration][]int{}}
-	for _, client := range slices.Sorted(maps.Keys(byClient)) {
-		found.add(client, byClient[client])
+	for client, indexes := range sorted.All(byClient) {
+		found.add(client, indexes)
 	}
 
 	groups, count := found.groups()
@@ -108,16 +110,16 @@ func (t ties) add(client int, own []int) {
 // groups divides the clients into few groups, in which no two have a common tie.
 func (t ties) groups() (groups map[int]int, count int) {
 	timesOf := map[int][]time.Duration{}
-	for _, at := range slices.Sorted(maps.Keys(t.clients)) {
-		for _, client := range t.clients[at] {
+	for at, clients := range sorted.All(t.clients) {
+		for _, client := range clients {
 			timesOf[client] = append(timesOf[client], at)
 		}
 	}
 
 	groups = map[int]int{}
-	for _, client := range slices.Sorted(maps.Keys(timesOf)) {
+	for client, times := range sorted.All(timesOf) {
 		isTaken := make([]bool, count+1)
-		for _, at := range timesOf[client] {
+		for _, at := range times {
 			for _, other := range t.clients[at] {
 				group, hasOne := groups[other]
 				isTaken[group] = isTaken[group] || hasOne

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // request is a dial in progress. It has its own condition, because thousands of dials may wait in a long partition, or on a slow link.
@@ -156,8 +157,8 @@ func (h *Host) await(ctx context.Context, changed *sync.Cond, done func() bool) 
 
 // wakeDials lets each dial see that a link has changed. The caller holds the mutex of the network.
 func (n *Network) wakeDials() {
-	for _, h := range sorted(n.hosts) {
-		for _, r := range sorted(h.requests) {
+	for _, h := range sorted.Values(n.hosts) {
+		for _, r := range sorted.Values(h.requests) {
 			r.changed.Broadcast()
 		}
 	}

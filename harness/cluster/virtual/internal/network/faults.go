@@ -9,6 +9,7 @@ import (
 
 	"raftlab/internal/disk/spread"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // Cut stops the packets on some links.
@@ -49,8 +50,8 @@ func (c *Cut) Add(links []control.Link) {
 		}
 	}
 
-	for _, h := range sorted(c.net.hosts) {
-		for _, conn := range sorted(h.conns) {
+	for _, h := range sorted.Values(c.net.hosts) {
+		for _, conn := range sorted.Values(h.conns) {
 			if conn.dropping() {
 				conn.startProbes()
 			}
@@ -106,8 +107,8 @@ func (c *Cut) Heal(context.Context) error {
 	clear(c.before)
 	c.net.cuts = slices.DeleteFunc(c.net.cuts, func(other *Cut) bool { return other == c })
 
-	for _, h := range sorted(c.net.hosts) {
-		for _, conn := range sorted(h.conns) {
+	for _, h := range sorted.Values(c.net.hosts) {
+		for _, conn := range sorted.Values(h.conns) {
 			conn.resume()
 		}
 	}
@@ -248,8 +249,8 @@ func (s *shaping) Heal(context.Context) error {
 		}
 	}
 
-	for _, h := range sorted(s.net.hosts) {
-		for _, conn := range sorted(h.conns) {
+	for _, h := range sorted.Values(s.net.hosts) {
+		for _, conn := range sorted.Values(h.conns) {
 			in := conn.peer.out
 			if s.passed[in] != nil && in.onlyDelayed() {
 				conn.hasten()

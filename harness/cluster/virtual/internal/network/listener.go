@@ -1,12 +1,9 @@
 package network
 
 import (
-	"cmp"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
-	"slices"
 	"syscall"
 )
 
@@ -126,13 +123,4 @@ func (l *Listener) connect(from *Host, local, remote *net.TCPAddr, there, back *
 	l.backlog = append(l.backlog, server)
 	l.changed.Broadcast()
 	return client
-}
-
-// sorted returns the values of a map in the order of their keys, because runs must be repeatable.
-func sorted[K cmp.Ordered, V any](m map[K]V) []V {
-	values := make([]V, 0, len(m))
-	for _, key := range slices.Sorted(maps.Keys(m)) {
-		values = append(values, m[key])
-	}
-	return values
 }

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // Network connects hosts in memory. Its mutex is never held during a wait: goroutines wait for a sync.Cond, so that the clock of the
@@ -69,7 +70,7 @@ func (n *Network) Random(name, purpose string, number int) *rand.Rand {
 func (n *Network) Hosts() []*Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return sorted(n.hosts)
+	return sorted.Values(n.hosts)
 }
 
 // Dials returns how often nodes have tried to connect.
@@ -155,13 +156,13 @@ func (h *Host) killLocked() {
 	if h.net.containers {
 		h.vanishBehindCuts()
 	}
-	for _, l := range slices.Concat(sorted(h.listeners)...) {
+	for _, l := range slices.Concat(sorted.Values(h.listeners)...) {
 		l.end()
 	}
-	for _, c := range sorted(h.conns) {
+	for _, c := range sorted.Values(h.conns) {
 		c.end(io.EOF)
 	}
-	for _, r := range sorted(h.requests) {
+	for _, r := range sorted.Values(h.requests) {
 		r.changed.Broadcast()
 	}
 }

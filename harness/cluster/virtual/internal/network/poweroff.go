@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sorted"
 )
 
 // orphan is the state of a connection whose peer has lost its power, or has given up the connection. Nobody tells this end. It learns of
@@ -22,7 +23,7 @@ func (h *Host) PowerOff() {
 	defer h.net.mu.Unlock()
 
 	h.off = true
-	for _, c := range sorted(h.conns) {
+	for _, c := range sorted.Values(h.conns) {
 		c.vanish()
 		c.end(io.EOF)
 	}
@@ -39,8 +40,8 @@ func (n *Network) EndHostsAsContainers() {
 
 // vanishBehindCuts finds the connections by their other ends, because a process that stops in order has closed its own already.
 func (h *Host) vanishBehindCuts() {
-	for _, other := range sorted(h.net.hosts) {
-		for _, c := range sorted(other.conns) {
+	for _, other := range sorted.Values(h.net.hosts) {
+		for _, c := range sorted.Values(other.conns) {
 			own := c.peer
 			if own.host != h || own.out.drops == 0 {
 				continue

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sorted"
 )
 
 // This file lists the sockets of a host, as ss(8) does.
@@ -38,7 +39,7 @@ func (h *Host) Connections() []containers.Connection {
 	for _, ended := range h.ended {
 		all = append(all, ended.Connection)
 	}
-	for _, c := range sorted(h.conns) {
+	for _, c := range sorted.Values(h.conns) {
 		all = append(all, c.describe())
 	}
 
