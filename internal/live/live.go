@@ -20,6 +20,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"raftlab/internal/sleep"
 )
 
 // Source connects to the nodes of a cluster.
@@ -269,10 +271,7 @@ func (w *Watcher) follow(ctx context.Context, address string) {
 				Event
 			}{address, e})
 		})
-		select {
-		case <-ctx.Done():
-		case <-time.After(followAgain):
-		}
+		sleep.For(ctx, followAgain)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/joining"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sleep"
 )
 
 // describe says what the start waits for at this moment.
@@ -61,10 +62,7 @@ func (c *Cluster) awaitReady(ctx context.Context, system harness.System, o Optio
 				timeout, strings.Join(h.nodes, "; "))
 		}
 
-		select {
-		case <-limited.Done():
-		case <-time.After(healthInterval):
-		}
+		sleep.For(limited, healthInterval)
 	}
 }
 

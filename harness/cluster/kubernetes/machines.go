@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/sleep"
 )
 
 // The ConfigMap of the run has an entry for each machine that is cordoned or turned off, such as "cordoned.node3". Clean reads
@@ -96,9 +97,7 @@ func (c *Cluster) evict(ctx context.Context, name string) error {
 		if !strings.Contains(err.Error(), "disruption budget") {
 			return err
 		}
-		select {
-		case <-time.After(evictAgain):
-		case <-ctx.Done():
+		if !sleep.For(ctx, evictAgain) {
 			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
 	}
@@ -183,10 +182,7 @@ func (c *Cluster) awaitSilence(ctx context.Context, n *node) error {
 		if failed == 2 {
 			return nil
 		}
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, askAgain)
 	}
 }
 
@@ -230,9 +226,7 @@ func (c *Cluster) awaitKubelet(ctx context.Context, n *node) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
+		if !sleep.For(ctx, askAgain) {
 			return fmt.Errorf("kubernetes: the machine of %s does not answer after it was turned on: %w", n.name, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sleep"
 )
 
 // pod is the part of a Pod that the lab reads.
@@ -208,10 +209,7 @@ func (w *watch) follow(ctx context.Context) {
 			err = errors.Join(err, w.list(ctx)) // a pod may have been deleted after the watch ended
 		}
 		w.update(func() { w.failed = err })
-		select {
-		case <-ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
+		sleep.For(ctx, 200*time.Millisecond)
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"raftlab/internal/backend/ports"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sleep"
 )
 
 // Options configure a cluster. A field that is zero has its default value.
@@ -377,10 +378,8 @@ func (c *Cluster) signalUntil(ctx context.Context, node string, signal syscall.S
 		case probe.State == harness.Exited:
 			return fmt.Errorf("process: %s has exited and cannot become %s", node, want)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Millisecond) {
 			return fmt.Errorf("process: the state of %s is %s and not yet %s: %w", node, probe.State, want, context.Cause(ctx))
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

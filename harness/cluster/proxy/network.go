@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sleep"
 )
 
 // Network is a set of links whose connections this process forwards. Network is safe for concurrent use.
@@ -91,10 +92,7 @@ func (n *Network) Listen(serve func(client *net.TCPConn)) (address string, err e
 		for n.ctx.Err() == nil {
 			conn, err := l.Accept()
 			if err != nil { // the listener is closed, or this process has too many open files
-				select {
-				case <-n.ctx.Done():
-				case <-time.After(10 * time.Millisecond):
-				}
+				sleep.For(n.ctx, 10*time.Millisecond)
 				continue
 			}
 			n.running.Go(func() {

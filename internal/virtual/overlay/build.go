@@ -40,6 +40,7 @@ import (
 	"time"
 
 	"raftlab/internal/host/usercache"
+	"raftlab/internal/sleep"
 )
 
 const guestPackage, guestFile = "labguest", "raftlab_guest.go"
@@ -266,10 +267,8 @@ func locked(ctx context.Context, path string, do func() error) error {
 		if err != syscall.EWOULDBLOCK {
 			return fmt.Errorf("lock %s: %w", lock.Name(), err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
