@@ -1,6 +1,7 @@
 package linearizability
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,10 +147,7 @@ func annotations(h *keyHistory, windows []Window) []porcupine.Annotation {
 		if op.Outcome != Failed && !unknownRead {
 			continue
 		}
-		to := op.Return
-		if to == 0 {
-			to = end
-		}
+		to := cmp.Or(op.Return, end)
 		text := op.Name() + " failed"
 		if unknownRead {
 			text = op.Name() + " without an answer"

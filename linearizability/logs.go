@@ -309,12 +309,9 @@ func (c *logOrder) mayBeOpen(op *Operation, last position, at uint64) bool {
 	if op.Version != 0 && op.Version == last.index {
 		return false // the reply itself names the newest write
 	}
-	for _, o := range c.keys[op.Key].open {
-		if o != op && !op.Before(o) && (op.Kind == CAS || o.Kind == Delete) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.keys[op.Key].open, func(o *Operation) bool {
+		return o != op && !op.Before(o) && (op.Kind == CAS || o.Kind == Delete)
+	})
 }
 
 // String describes a write and its index for a message.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"raftlab/internal/sets"
 )
 
 // usualPorts has the default ports for clients of systems that open several ports, and for which there is no client.
@@ -49,7 +51,7 @@ func (s Service) clientPort(k kind) (port int, among []int) {
 		return 0, nil
 	}
 	set := s.portSettings(k)
-	if listed := slices.DeleteFunc(slices.Clone(set), func(port int) bool { return !slices.Contains(s.Ports, port) }); len(listed) > 0 {
+	if listed := sets.Intersect(set, s.Ports); len(listed) > 0 {
 		set = listed // a mounted directory may also have the settings of other services
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -109,12 +110,7 @@ func (g *generator) next(r *rand.Rand, client int, onlyReads bool) (linearizabil
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	var free []*key
-	for _, k := range g.active {
-		if g.clients == 0 || k.inFlight < g.clients {
-			free = append(free, k)
-		}
-	}
+	free := sets.Filter(g.active, func(k *key) bool { return g.clients == 0 || k.inFlight < g.clients })
 	if len(free) == 0 {
 		return linearizability.Operation{}, false
 	}

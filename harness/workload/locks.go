@@ -43,8 +43,8 @@ var Locks = Workload{
 		if op.Call < l.Until {
 			return state, nil
 		}
-		token := strconv.Itoa(l.Token + 1)
-		return encode(lease{Token: l.Token + 1, Until: op.Call + leaseOf(&op)}), &token
+		token := l.Token + 1
+		return encode(lease{Token: token, Until: op.Call + leaseOf(&op)}), new(strconv.Itoa(token))
 	},
 	Checkers: checkersOf("lock"),
 }

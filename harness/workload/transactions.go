@@ -125,8 +125,7 @@ func applyTransaction(state string, op linearizability.Operation) (string, *stri
 			steps[i][2] = values[key] // an absent key gives null
 		}
 	}
-	got := encode(steps)
-	return encode(values), &got
+	return encode(values), new(encode(steps))
 }
 
 func text(value json.RawMessage) string {

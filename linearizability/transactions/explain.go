@@ -86,7 +86,7 @@ func (h *History) keyName(k int32) string {
 func beginWithRead(cycle []link) []link {
 	for i := range cycle {
 		if cycle[i].kind == rw && cycle[(i+len(cycle)-1)%len(cycle)].kind != rw {
-			return append(append([]link{}, cycle[i:]...), cycle[:i]...)
+			return slices.Concat(cycle[i:], cycle[:i])
 		}
 	}
 	return cycle

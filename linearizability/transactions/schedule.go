@@ -3,6 +3,7 @@ package transactions
 import (
 	"container/heap"
 	"math"
+	"slices"
 )
 
 // schedule sorts the nodes of a graph without cycles again, so that the order is close to the order of the calls. Most databases
@@ -10,16 +11,12 @@ import (
 //
 // A transaction that must precede an early one is itself early: a late read of an old version belongs to the time of the old version.
 func (n *nodes) schedule(order []int32) []int32 {
-	due := make([]int32, n.total)
-	for node := range due {
-		due[node] = math.MaxInt32
-	}
+	due := slices.Repeat([]int32{math.MaxInt32}, int(n.total))
 	for i, t := range n.byCall {
 		due[t], due[n.commits+t] = int32(i), int32(i)
 	}
 	before := make([]int32, n.total)
-	for i := len(order) - 1; i >= 0; i-- {
-		node := order[i]
+	for _, node := range slices.Backward(order) {
 		n.successors(node, func(to int32) {
 			before[to]++
 			due[node] = min(due[node], due[to])

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -33,9 +34,7 @@ func (c *Containers) joinProject(ctx context.Context, project string) error {
 
 	var names []string
 	for _, found := range replicas {
-		for name := range found.NetworkSettings.Networks {
-			names = append(names, name)
-		}
+		names = slices.AppendSeq(names, maps.Keys(found.NetworkSettings.Networks))
 	}
 	slices.Sort(names)
 

@@ -19,6 +19,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/disk/diskfault"
+	"raftlab/internal/sets"
 )
 
 const (
@@ -112,7 +113,7 @@ var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no oth
 // another service uses, such as a job that prepares it, counts only if the node has no other.
 func ownVolumes(n container.InspectResponse, nodes, others []container.InspectResponse) (dirs []string, err error) {
 	// A hook has all volumes of its service.
-	others = slices.DeleteFunc(slices.Clone(others), func(o container.InspectResponse) bool { return !isReplica(o.Config.Labels) })
+	others = sets.Filter(others, func(o container.InspectResponse) bool { return isReplica(o.Config.Labels) })
 	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
 		for _, m := range n.Mounts {
 			sameVolume := func(p container.MountPoint) bool { return p.Source == m.Source && p.Name == m.Name }

@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -233,13 +234,8 @@ func (c *Cluster) awaitKubelet(ctx context.Context, n *node) error {
 	return nil
 }
 
-func (c *Cluster) on(machine string) (nodes []*node) {
-	for _, n := range c.all() {
-		if c.watch.pod(n.name).Spec.Machine == machine {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
+func (c *Cluster) on(machine string) []*node {
+	return sets.Filter(c.all(), func(n *node) bool { return c.watch.pod(n.name).Spec.Machine == machine })
 }
 
 // power runs a command of the user with the name of the machine as its last argument.

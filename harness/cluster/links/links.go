@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // AgentUnsupported is the exit code of the agent if the kernel or the container lacks what a command needs.
@@ -123,7 +124,7 @@ func (n *Network) move(node string, addresses []netip.Addr) {
 	n.known.Lock()
 	defer n.known.Unlock()
 	for other, old := range n.addresses {
-		n.addresses[other] = slices.DeleteFunc(slices.Clone(old), func(ip netip.Addr) bool { return slices.Contains(addresses, ip) })
+		n.addresses[other] = sets.Except(old, addresses)
 	}
 	n.addresses[node] = addresses
 }

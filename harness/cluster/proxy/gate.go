@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -210,7 +211,7 @@ func read(ctx context.Context, src io.Reader, queue *queue, g *gate) error {
 		n, err := src.Read(buffer)
 		if n > 0 {
 			g.hold()
-			c, broken := g.shape(append([]byte(nil), buffer[:n]...), sent)
+			c, broken := g.shape(slices.Clone(buffer[:n]), sent)
 			if errors.Is(broken, errReset) {
 				return broken
 			}

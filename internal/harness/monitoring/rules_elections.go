@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // termLag is the time for which a new leader may report an old term through a client program. In its status API, etcd for example reports
@@ -102,7 +103,7 @@ func (m *Monitor) judgeLeader(now time.Duration, node string, status harness.Sta
 
 // compareReigns reports a second leader of a term. The reign `lasting` is too long for a term that lags, or nil.
 func (m *Monitor) compareReigns(now time.Duration, term uint64, lasting *reign) {
-	certain := slices.DeleteFunc(slices.Clone(m.reigns[term]), func(r *reign) bool { return !r.certain })
+	certain := sets.Filter(m.reigns[term], func(r *reign) bool { return r.certain })
 	for _, second := range certain[min(1, len(certain)):] {
 		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s are both leaders in term %d", certain[0].node, second.node, term)
 		if !m.termsMayLag || second == lasting {

@@ -2,7 +2,7 @@
 package suggest
 
 import (
-	"slices"
+	"cmp"
 	"strings"
 )
 
@@ -12,10 +12,7 @@ func Hint(word string, known []string, list string) string {
 	if near := Words(word, known); len(near) > 0 {
 		return "did you mean " + strings.Join(near, " or ") + "?"
 	}
-	if list != "" {
-		return list
-	}
-	return "use " + strings.Join(known, ", ")
+	return cmp.Or(list, "use "+strings.Join(known, ", "))
 }
 
 // Words returns at most three known words with the smallest edit distance to `word`. The distance must not exceed a third
@@ -59,7 +56,7 @@ func distance(a, b string) int {
 			if a[i-1] == b[j-1] {
 				differ = 0
 			}
-			rows[i][j] = slices.Min([]int{rows[i-1][j] + 1, rows[i][j-1] + 1, rows[i-1][j-1] + differ})
+			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+differ)
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
 				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/sets"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -61,7 +62,7 @@ func (r recentCalls) isFrequent(call fileCall) bool {
 
 // justRepeated returns the routine of a program whose clients have just written.
 func (r recentCalls) justRepeated(counts func(fileCall) bool) (routine []fileCall) {
-	counted := slices.DeleteFunc(slices.Clone(r), func(call fileCall) bool { return !counts(call) })
+	counted := sets.Filter(r, counts)
 	latest := counted[max(0, len(counted)-latestMax):]
 
 	for i, call := range latest {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -166,7 +167,7 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 		}
 
 		if size := min(n.buffer-c.peer.size, len(b)); size > 0 {
-			c.send(chunk{bytes: append([]byte(nil), b[:size]...)})
+			c.send(chunk{bytes: slices.Clone(b[:size])})
 			written += size
 			b = b[size:]
 			if c.peer.size > Window {
