@@ -168,6 +168,11 @@ func (c *Containers) startUnchecked(
 	return created.ID, nil
 }
 
+// idleAgent describes a container of the run that never starts. It only holds a name, mounts, or the files of the image.
+func (c *Containers) idleAgent(image string) *container.Config {
+	return &container.Config{Image: image, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")}
+}
+
 func (e *engine) removeAgent(ctx context.Context, container string) error {
 	_, err := e.api.ContainerRemove(ctx, container, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 	if err != nil && !errdefs.IsNotFound(err) {

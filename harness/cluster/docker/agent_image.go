@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 )
 
@@ -28,9 +27,7 @@ func (c *Cluster) chooseAgentImage(ctx context.Context, nodeImage string) {
 }
 
 func (c *Cluster) hasAgent(ctx context.Context, image string) bool {
-	holder, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
-		Config: &container.Config{Image: image, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")},
-	})
+	holder, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{Config: c.idleAgent(image)})
 	if err != nil {
 		return false
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"raftlab/internal/host/ownname"
@@ -42,7 +41,7 @@ func (c *Containers) claimName(ctx context.Context, name string) error {
 
 		_, err = c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 			Name:   name,
-			Config: &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")},
+			Config: c.idleAgent(c.agentImage),
 		})
 		if !errdefs.IsConflict(err) {
 			return err

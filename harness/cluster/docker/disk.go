@@ -132,7 +132,7 @@ func (c *Containers) readAgent(ctx context.Context) ([]byte, error) {
 	}
 	holder, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name:   c.objectName("agent"),
-		Config: &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")},
+		Config: c.idleAgent(c.agentImage),
 	})
 	if err != nil {
 		return fail(err)

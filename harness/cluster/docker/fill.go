@@ -67,7 +67,7 @@ const copyPlace = "/raftlab-copy"
 
 func (c *Containers) createWith(ctx context.Context, mounts ...mount.Mount) (string, error) {
 	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
-		Config:     &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")},
+		Config:     c.idleAgent(c.agentImage),
 		HostConfig: &container.HostConfig{NetworkMode: "none", Mounts: mounts},
 	})
 	return created.ID, err
