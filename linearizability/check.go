@@ -304,7 +304,7 @@ func (c checker) search(ctx context.Context, p part, options Options) decision {
 		quick.Steps = stepsPerOperation * operations
 		verdict, steps, _ := p.askPorcupine(ctx, p.ops, quick)
 		if verdict == Pass {
-			return decision{opinion: opinion{verdict: Pass, steps: steps}, byPorcupine: true}
+			return decision{verdict: Pass, steps: steps, byPorcupine: true}
 		}
 	}
 	return p.solve(ctx, options)
@@ -327,7 +327,7 @@ func (k *KeyReport) byVersions(f Finding, values Verdict) {
 
 // initial returns the write of the initial value. It ends before all operations of the history begin.
 func initial(key, value string) Operation {
-	return Operation{Process: -1, Kind: Put, Key: key, Value: value, Call: -2, Return: -1, Result: Result{Outcome: OK}}
+	return Operation{Process: -1, Kind: Put, Key: key, Value: value, Call: -2, Return: -1, Outcome: OK}
 }
 
 // summarise returns the worst verdict of all keys. If the history contains no reads or no writes, the verdict cannot be PASS.

@@ -34,7 +34,7 @@ type decision struct {
 	stuckAt     int64 // for Fail: the operations that return before this time have an order
 }
 
-func undecided(why error) decision { return decision{opinion: opinion{verdict: Undecided}, why: why} }
+func undecided(why error) decision { return decision{verdict: Undecided, why: why} }
 
 // decide reports whether an order of ops exists. It searches only if it cannot construct the answer.
 func (p part) decide(ctx context.Context, ops []porcupine.Operation, options Options) decision {
@@ -71,9 +71,9 @@ func (p part) solve(ctx context.Context, options Options) (d decision) {
 	case err != nil:
 		d = undecided(err)
 	case r.Verdict == search.Fail:
-		d = decision{opinion: opinion{verdict: Fail}, stuckAt: r.StuckAt}
+		d = decision{verdict: Fail, stuckAt: r.StuckAt}
 	case plain.Accepts(r.Order):
-		d = decision{opinion: opinion{verdict: Pass, line: lineOf(r.Order, p.ops)}}
+		d = decision{verdict: Pass, line: lineOf(r.Order, p.ops)}
 	default:
 		d = undecided(errReplay)
 	}

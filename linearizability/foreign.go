@@ -251,7 +251,7 @@ func initially(value string, ops []Operation) []Operation {
 		if key := ops[i].Key; !seen[key] {
 			seen[key] = true
 			first = append(first, Operation{ID: int64(len(ops) + len(first) + 1), Process: -1 - len(first), Kind: Put, Key: key, Value: value,
-				Call: 1, Return: 1, Result: Result{Outcome: OK}})
+				Call: 1, Return: 1, Outcome: OK})
 		}
 	}
 	return first

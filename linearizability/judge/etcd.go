@@ -84,7 +84,7 @@ func (r *etcdReport) describe(clients map[*etcd.Operation]string) {
 		*op = operation{
 			ID: int64(i + 1), Process: i, Client: request.ClientID, Node: clients[request], Kind: "request", Key: "store", Value: argument,
 			Call: time.Duration(request.Call + 1), Origin: &linearizability.Origin{Function: function, Line: request.Line},
-			Result: linearizability.Result{Outcome: linearizability.Unknown, Error: request.Output.Error},
+			Outcome: linearizability.Unknown, Error: request.Output.Error,
 		}
 		if request.IsAnswered() {
 			op.Return = time.Duration(request.Return + 1)

@@ -46,7 +46,7 @@ func (b Backend) probeDisks(ctx context.Context) error {
 	var engine error
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		engine = docker.Backend{Options: docker.Options{AgentImage: b.AgentImage, Disks: true}}.Can(ctx, control.SimulateDisks)
+		engine = docker.Backend{AgentImage: b.AgentImage, Disks: true}.Can(ctx, control.SimulateDisks)
 	})
 	err = checkVolumes(ctx, c, b.Nodes)
 	probing.Wait()

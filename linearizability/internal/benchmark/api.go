@@ -20,7 +20,7 @@ func goAPI(all []*access) (linearizability.Verdict, error) {
 	for i, a := range all {
 		op := &ops[i]
 		*op = linearizability.Operation{ID: int64(i + 1), Process: a.process, Kind: linearizability.Kind(a.function), Key: "k" + a.key,
-			Value: a.value, Expect: a.expect, Call: time.Duration(a.call), Result: linearizability.Result{Outcome: linearizability.Unknown}}
+			Value: a.value, Expect: a.expect, Call: time.Duration(a.call), Outcome: linearizability.Unknown}
 		if a.ret != open {
 			op.Outcome, op.Return, op.Swapped = linearizability.OK, time.Duration(a.ret), a.function == "cas"
 		}

@@ -56,9 +56,9 @@ func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
 
 	switch t.Fault {
 	case containers.KillAfter:
-		t.cut = &powerCut{PowerCut: control.PowerCut{Keep: "all"}, ended: make(chan struct{})}
+		t.cut = &powerCut{Keep: "all", ended: make(chan struct{})}
 	case containers.CutPowerAfter:
-		t.cut = &powerCut{PowerCut: control.PowerCut{Keep: "none", Journal: t.Journal}, ended: make(chan struct{})}
+		t.cut = &powerCut{Keep: "none", Journal: t.Journal, ended: make(chan struct{})}
 		if t.Staged || t.AnyCall && t.random.IntN(2) == 0 {
 			t.cut.Keep = "some"
 		}
