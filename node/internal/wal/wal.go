@@ -220,9 +220,6 @@ func removeTemps(fsys vfs.FS, dir string, found listing) error {
 	return nil
 }
 
-// Last returns the position of the last appended entry, which may not be durable yet.
-func (l *Log) Last() Position { return l.last }
-
 func (l *Log) Identity() Identity { return l.head.identity }
 
 // Append adds one batch: entries, and a new term and vote if hs is not nil. If the log already has entries with these or higher

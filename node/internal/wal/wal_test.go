@@ -74,8 +74,8 @@ func TestReopenedLogHasEverythingThatWasSynced(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("the reopened log differs from the written one (-want +got):\n%s", diff)
 	}
-	if l.Last() != (Position{4, 2}) {
-		t.Fatalf("the last entry of the log is %+v, want entry 4 of term 2", l.Last())
+	if l.last != (Position{4, 2}) {
+		t.Fatalf("the last entry of the log is %+v, want entry 4 of term 2", l.last)
 	}
 	must(t, l.Close())
 	if err := l.Close(); err != nil {
@@ -325,7 +325,7 @@ func BenchmarkAppendSync(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				for i := range batch {
-					batch[i] = raft.Entry{Term: 1, Index: l.Last().Index + raft.Index(i) + 1, Data: data}
+					batch[i] = raft.Entry{Term: 1, Index: l.last.Index + raft.Index(i) + 1, Data: data}
 				}
 				must(b, l.Append(nil, batch))
 				must(b, l.Sync())

@@ -49,10 +49,9 @@ const AtCall = unix.SIGTRAP | 0x80
 // Event returns the PTRACE_EVENT of a stop, or zero.
 func Event(status unix.WaitStatus) int { return int(status) >> 16 }
 
-func (t *Thread) request(request int, address uintptr, data unsafe.Pointer) uintptr {
-	n, _, err := unix.RawSyscall6(unix.SYS_PTRACE, uintptr(request), uintptr(t.TID), address, uintptr(data), 0, 0)
+func (t *Thread) request(request int, address uintptr, data unsafe.Pointer) {
+	_, _, err := unix.RawSyscall6(unix.SYS_PTRACE, uintptr(request), uintptr(t.TID), address, uintptr(data), 0, 0)
 	t.check(request, err)
-	return n
 }
 
 func (t *Thread) command(request int, value uintptr) {
