@@ -112,3 +112,16 @@ func TestProtocolReplacesTheGuessFromAnInvalidProtoFile(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestAnInvalidProtoFileDoesNotHideTheStoresFileInTheModule(t *testing.T) {
+	clitest.EnterFiles(t, map[string]string{
+		"go.mod": "module kv\n", "api/kv.proto": storeProto,
+		"deploy/compose.yaml": initcmd.ExampleCluster, "deploy/Dockerfile": "FROM scratch", "deploy/raft.proto": peersProto + "{",
+	})
+	t.Chdir("deploy")
+	got := typed("init --write-only")
+
+	if file := fileText(t, "compose.yaml"); !strings.Contains(file, "proto: [../api/kv.proto]") {
+		t.Errorf("got %+v and the file\n%s", got, file)
+	}
+}

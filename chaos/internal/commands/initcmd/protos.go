@@ -40,8 +40,14 @@ func findProtos(dir string, node starter.Service) (found protoFiles) {
 	}
 
 	for _, root := range slices.Compact(roots) {
-		if root != "" && len(found.paths) == 0 {
-			found = readProtos(dir, protosBelow(root))
+		isSettled := len(found.paths) > 0 && !found.mayBeStore
+		if root == "" || isSettled {
+			continue
+		}
+
+		wider := readProtos(dir, protosBelow(root))
+		if len(found.paths) == 0 || wider.isStore {
+			found = wider
 		}
 	}
 	return found
