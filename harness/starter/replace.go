@@ -24,7 +24,7 @@ func IsTemplate(api map[string]string, protos []string) bool {
 	_ = yaml.Unmarshal([]byte(anyAPI), &template) // the constant is valid
 
 	listed, hasProto := api["proto"]
-	isOwnList := listed == "" || listed == strings.Join(protos, "\n")
+	isOwnList := listed == "" || slices.Equal(slices.Sorted(strings.SplitSeq(listed, "\n")), slices.Sorted(slices.Values(protos)))
 	return hasProto && isOwnList && len(api) == 1 || maps.Equal(api, template["http"])
 }
 
@@ -67,7 +67,7 @@ func ownComments(lines string) (own string) {
 	for line := range strings.Lines(lines) {
 		_, comment, hasComment := strings.Cut(line, " #")
 		if hasComment && !strings.Contains(anyAPI+anyGRPC+noProtos+libraryFunctions, "#"+strings.TrimRight(comment, "\r\n")+"\n") {
-			own += "  #" + comment
+			own += "  #" + strings.TrimSuffix(comment, "\n") + "\n" // the file's last line may lack its line break
 		}
 	}
 	return own
