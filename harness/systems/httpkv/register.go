@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // This file gets the value of {client} from a store that assigns it, as in section 6.3 of the Raft thesis.
@@ -17,13 +18,24 @@ var noClientID = []string{"", "0", "-1"}
 // repeats an operation. If the renewal fails, it keeps the old ID, so that it still tests a node that can't commit a registration.
 func (c *client) register(ctx context.Context, endpoint string) (refused *reply, err error) {
 	s := c.system
-	if s.Register == "" || c.assignedID != "" && !c.mayBeForgotten {
+	isRenewal := c.assignedID != ""
+	if s.Register == "" || isRenewal && !c.mayBeForgotten {
 		return nil, nil
+	}
+
+	deadline, hasDeadline := ctx.Deadline()
+	if isRenewal && hasDeadline { // an isolated leader may never answer, and the operation needs time too
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
 	}
 
 	form := parseRequest(s.Register)
 	r := form.fill("{id}", s.formatID(s.nextID()))
 	got, err := s.ask(ctx, endpoint, form, r, s.header(form))
+	if err != nil && isRenewal {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the client couldn't register: %v", err)
 	}

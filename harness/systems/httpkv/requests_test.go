@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
@@ -472,5 +473,35 @@ func TestTrySaysThatARegularExpressionLacksItsGroup(t *testing.T) {
 				t.Errorf("got the error %v", err)
 			}
 		})
+	}
+}
+
+func TestARegistrationThatHangsDoesNotSwallowTheNextOperation(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	var isIsolated atomic.Bool
+	node := listen(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/clients" && isIsolated.Load():
+			<-r.Context().Done()
+		case r.URL.Path == "/clients":
+			io.WriteString(w, `{"id":7}`)
+		case r.Method == http.MethodPut:
+			isIsolated.Store(true)
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	store := described()
+	store.Register = "POST /clients"
+	store.Paths.ClientID = "id"
+	client, _ := store.Dial("n1", func(context.Context) (string, error) { return node, nil })
+	defer client.Close()
+	client.Do(t.Context(), operation(linearizability.Put))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	got := client.Do(ctx, operation(linearizability.Delete))
+	if got.Outcome == linearizability.Failed {
+		t.Errorf("got %+v, want the delete to be sent with the old ID", got)
 	}
 }
