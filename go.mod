@@ -26,7 +26,7 @@ require (
 	github.com/julienschmidt/httprouter v1.3.0
 	github.com/klauspost/compress v1.21.1
 	github.com/mdlayher/netlink v1.11.2
-	github.com/mdlayher/socket v0.6.0
+	github.com/mdlayher/socket v0.8.0
 	github.com/moby/buildkit v0.35.2
 	github.com/moby/docker-image-spec v1.3.1
 	github.com/moby/moby/api v1.57.1
