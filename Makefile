@@ -122,7 +122,7 @@ lint: ## check the format, and run go vet and staticcheck
 	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
 	go vet ./...
-	go vet -tags lab ./node/cmd/raftd
+	go vet -tags lab,chaoslog ./node/cmd/raftd ./chaos/internal/e2e
 	GOOS=linux GOARCH=arm64 go build -gcflags="all=-N -l -dwarf=false" -tags lab ./node/cmd/raftd ./chaos/agent # as make package does, but sooner; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
