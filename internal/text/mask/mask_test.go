@@ -51,8 +51,11 @@ func TestTheSecretsOfACommandBecomeStars(t *testing.T) {
 		"env DB_PASS=made-up1 client":                  "env DB_PASS=******** client",
 		`sh -c 'client --api-key "made up1"'`:          `sh -c 'client --api-key "********"'`,
 		"curl -H 'Authorization: Bearer madeUp123456'": "curl -H 'Authorization: Bearer ************'",
+		"curl --user admin:made/up1 http://api/":       "curl --user admin:******** http://api/",
+		"curl -u admin:/made+up1 http://api/":          "curl -u admin:********* http://api/",
 
 		"client --max-keys 100000 --token-file my-token": "client --max-keys 100000 --token-file my-token",
+		"client -u http://api:8000/orders":               "client -u http://api:8000/orders",
 		"curl http://n1/keys/a?level=strongest":          "curl http://n1/keys/a?level=strongest",
 	} {
 		var secrets Set

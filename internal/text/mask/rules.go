@@ -30,7 +30,7 @@ var (
 		regexp.MustCompile(`^[^\s:/]+:(\S+)@tcp\(`),
 		regexp.MustCompile(`(?i)(?:password|passwd|secret|token|[_-]key)["']?[=:] ?["']?([^\s"';&,]+)`),
 		regexp.MustCompile(`(?i)--[\w-]*(?:password|requirepass|masterauth|secret|token) ["']?([^\s"'-][^\s"']*)`),
-		regexp.MustCompile(`(?:^|\s)(?:-u |--user[ =])["']?[\w.@-]+:([^\s"'/]+)(?:[\s"']|$)`),
+		regexp.MustCompile(`(?:^|\s)(?:-u |--user[ =])["']?[\w.@-]+:(/?[^\s"'/][^\s"']*)`), // not -u http://host
 		regexp.MustCompile(`\b(?:Bearer|Authorization: Basic) ([\w+/=.~-]{12,})`),
 	}
 
