@@ -122,14 +122,18 @@ func (c *Cluster) Blocked(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("compose: the guard of the copy doesn't answer: %w", err)
 	}
+	return c.guard.refuse(report)
+}
 
+// refuse returns an error if the guard has blocked a service, or couldn't have.
+func (g *guard) refuse(report containers.GuardReport) error {
 	isLabsFault := func(b containers.Blocked) bool {
-		_, misled := c.guard.misled.Load(b.Host)
+		_, misled := g.misled.Load(b.Host)
 		return misled
 	}
-	refusal := c.guard.access.RefuseBlocked(slices.DeleteFunc(report.Blocked, isLabsFault))
+	refusal := g.access.RefuseBlocked(slices.DeleteFunc(report.Blocked, isLabsFault))
 	if report.Failure != "" {
-		refusal = errors.Join(refusal, c.guard.access.RefuseUnguarded(report.Failure))
+		refusal = errors.Join(refusal, g.access.RefuseUnguarded(report.Failure))
 	}
 	if refusal != nil {
 		return control.Refusal(refusal.Error())

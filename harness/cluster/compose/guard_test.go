@@ -17,8 +17,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/ports"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/testenv"
@@ -53,24 +57,44 @@ services:
   db: {image: IMAGE, command: [--listen, ":8000", --data, /], ports: ["8000"]}
 `
 
+// throughHost changes hiddenHost so that db advertises a fixed port of this machine, beside that of the database, and front uses it.
+func throughHost(t *testing.T, project, database string) string {
+	free, reserved, err := ports.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	reserved.Close()
+
+	host, _, _ := net.SplitHostPort(database)
+	_, port, _ := net.SplitHostPort(free)
+	return strings.NewReplacer(
+		"db:8000", net.JoinHostPort(host, port),
+		`/], ports: ["8000"]`, `/], ports: ["`+port+`:8000"], environment: {ADVERTISED: host.docker.internal}`,
+	).Replace(project)
+}
+
 func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
 
 	for name, tried := range map[string]struct {
-		application   bool
-		allowed, line string
+		application, keepsPorts bool
+		allowed, line           string
 	}{
-		"an application":                  {true, "", "host-access: api"},
-		"an application with host-access": {true, "worker", "host-access: worker,api"},
-		"a cluster with host-access":      {false, "worker", "host-access: worker,api"},
+		"an application":                  {true, false, "", "host-access: api"},
+		"an application with host-access": {true, false, "worker", "host-access: worker,api"},
+		"a cluster with host-access":      {false, false, "worker", "host-access: worker,api"},
+		"a cluster that keeps its ports":  {false, true, "", "host-access: api"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			allowed, line := tried.allowed, tried.line
 			database, requests := mockDatabase(t)
 			dockerfile := fmt.Sprintf("FROM %s\nCMD [\"--listen\", \":8000\", \"--primary\", %q]", image, database)
 			project := strings.ReplaceAll(hiddenHost, "IMAGE", image) + fmt.Sprintf("x-raftlab: {host-access: %q}", allowed)
+			if tried.keepsPorts {
+				project = throughHost(t, project, database)
+			}
 			dir := write(t, "Dockerfile: "+dockerfile, "compose.yaml: "+project)
 			removeImagesLater(t, dir, "api", "worker")
 			c := startWith(t, Options{File: dir, Application: tried.application, Nodes: []string{"db"}, Build: true,
@@ -111,6 +135,19 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 				t.Errorf("got the error %v, want the address and %q", err, line)
 			}
 		})
+	}
+}
+
+func TestAGuardThatHasFailedRefusesTheRun(t *testing.T) {
+	t.Parallel()
+	access, err := projectcopy.ReadHostAccess(&types.Project{Services: types.Services{"api": {Name: "api"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = (&guard{access: access}).refuse(containers.GuardReport{Failure: "no nftables"})
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "no nftables") {
+		t.Errorf("got the error %v, want a refusal with its cause", err)
 	}
 }
 

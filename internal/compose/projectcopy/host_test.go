@@ -55,6 +55,14 @@ x-raftlab:
 	}
 }
 
+func TestAServiceThatNeverStartsMayUseTheNetworkOfAnAllowedOne(t *testing.T) {
+	t.Parallel()
+	_, err := readAccess(t, "services: {vpn: {image: a}, api: {image: a, scale: 0, network_mode: 'service:vpn'}}\nx-raftlab: {host-access: vpn}")
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 const variedNetworks = `
 services:
   api: {image: a, environment: {ALLOWED_HOSTS: host.docker.internal}, extra_hosts: ["db:host-gateway"]}
