@@ -75,6 +75,24 @@ func TestListHasOneWordForRaftdForChurnAndForAPlantedBug(t *testing.T) {
 	}
 }
 
+// The symptoms that users meet in known.yml are the constants of two files, up to those of other checks.
+func TestListExplainsEachSymptom(t *testing.T) {
+	constant := regexp.MustCompile(`Symptom = "([^"]+)"`)
+	for _, path := range []string{"../../internal/judge/anomaly/symptom.go", "../../internal/record/liveness/liveness.go"} {
+		source, _, _ := strings.Cut(fileText(t, path), "// The symptoms of other checks.")
+		symptoms := constant.FindAllStringSubmatch(source, -1)
+		if len(symptoms) == 0 {
+			t.Errorf("%s has no symptom", path)
+		}
+
+		for _, symptom := range symptoms {
+			if got := listed(t, symptom[1]); !strings.Contains(got, "THE RUN SHOWS") {
+				t.Errorf("raftlab list %s prints %s", symptom[1], got)
+			}
+		}
+	}
+}
+
 func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 	for name, want := range map[string]string{
 		"mute":                    "can receive, but not send .* silent until the client gives up",
