@@ -73,7 +73,7 @@ func TestThePlanRefusesWhatTheStartWouldRefuse(t *testing.T) {
 		"copy-max: 4GiB":          {project: withTool, large: []string{"film"}},
 		"the copy leaves it out":  {project: withTool, args: []string{"--faults", "crash updater"}},
 		"leaves this service out": {project: withTool + "x-raftlab: {load: {updater: ls}}"},
-		"host":                    {project: "services: {api: {build: ., network_mode: host}, db: {image: db}}"},
+		"host":                    {project: "services: {api: {build: ., network_mode: host}, db: {image: store}}"}, // Docker takes db for the start of an ID
 	} {
 		inBothBackends(t, c.project, c.large, c.args, func(t *testing.T, _ *Plan, err error) {
 			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) {
