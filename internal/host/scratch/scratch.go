@@ -17,7 +17,7 @@ import (
 
 const (
 	prefix = "raftlab-lab-" // prefix of every temporary directory
-	tries  = 5              // how often Make tries, because another process may remove the new directory before it is locked
+	tries  = 100            // how often Make tries, because another process may remove the new directory before it is locked
 )
 
 // ErrInUse is returned for a directory that another process has locked.
