@@ -195,7 +195,7 @@ func (t *trial) do(ctx context.Context, node string, op linearizability.Operatio
 	return e
 }
 
-func (t *trial) newKey() string { return fmt.Sprintf("raftlab-%d", t.store.nextID()) }
+func (t *trial) newKey() string { return fmt.Sprint(control.TrialKeyPrefix, t.store.nextID()) }
 
 // write sends a new value.
 func (t *trial) write(ctx context.Context, node string, kind linearizability.Kind, key, expect string) exchange {

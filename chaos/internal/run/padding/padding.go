@@ -4,7 +4,7 @@
 //	system, ok := padding.Wrap(system, workload, 4096)
 //
 // A client of this system turns "c1-1" into "c1-1_" and 4,091 letters, and removes them from what it reads. A damaged padding becomes a
-// value that nobody wrote, so the checkers find it as a wrong read. The package has no state.
+// value that nobody wrote, so the checkers find it as a wrong read. The keys of an adapter's trial have no padding. The package has no state.
 package padding
 
 import (
@@ -18,6 +18,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
@@ -81,6 +82,10 @@ func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) line
 		return c.onTree(ctx, op)
 	}
 
+	if !hasPadding(op.Key) {
+		return c.Client.Do(ctx, op)
+	}
+
 	if op.Kind == linearizability.Put || op.Kind == linearizability.CAS {
 		op.Value = pad(op.Value, c.size)
 	}
@@ -95,6 +100,10 @@ func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) line
 	}
 	return result
 }
+
+// hasPadding reports whether the values of a register are padded. An adapter writes the keys of its trial without these clients, but the
+// final reads fetch them through these clients, which would take a plain value for a damaged one.
+func hasPadding(key string) bool { return !strings.HasPrefix(key, control.TrialKeyPrefix) }
 
 // onFeed executes an operation of the workload watch. Large events fill the buffers of a slow reader sooner.
 func (c paddedClient) onFeed(ctx context.Context, op linearizability.Operation) linearizability.Result {
@@ -203,7 +212,7 @@ func Strip(logs []linearizability.Log, s harness.System, w workload.Workload, si
 	}
 	for _, log := range logs {
 		for i, e := range log.Entries {
-			if e.Kind == linearizability.Put {
+			if e.Kind == linearizability.Put && hasPadding(e.Key) {
 				log.Entries[i].Value = unpad(e.Value, size)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -44,5 +45,14 @@ func TestADamagedPaddingIsAValueThatNobodyWrote(t *testing.T) {
 		if name == "" && got != "c1-1" || name != "" && (!strings.HasPrefix(got, "damaged") || len(got) > 100) {
 			t.Errorf("with the damage %q, the read returned %q", name, got)
 		}
+	}
+}
+
+func TestThePlainValueOfATrialIsNotDamaged(t *testing.T) {
+	c := paddedClient{&register{value: "value-000001"}, 4096}
+
+	got := *c.Do(t.Context(), linearizability.Operation{Kind: linearizability.Get, Key: control.TrialKeyPrefix + "1"}).Got
+	if got != "value-000001" {
+		t.Errorf("the read returned %q", got)
 	}
 }
