@@ -36,7 +36,7 @@ func levelOf(release string) int {
 	}
 
 	level := 0
-	for _, first := range []string{oldest, oldest, level3, level4, level5, level6, level7, level8} { // the first release with each level
+	for _, first := range []string{oldest, oldest, level3, level4, level5, level6, level7, level8, level9} { // the first release with each level
 		if slices.Index(releases, release) >= slices.Index(releases, first) {
 			level++
 		}

@@ -30,12 +30,13 @@ const (
 	level6 = "770ae26e" // also version 4 of known.yml
 	level7 = "850a38b5" // also runs and hunts with a format version, and the field errors of known.yml
 	level8 = "fc7734f1" // also version 5 of known.yml
+	level9 = "73d793ed" // also exports
 
 	today = "today"
 )
 
 var (
-	releases = []string{oldest, level2, level3, level4, level5, steps, ledger, chains, rounds, storms, known3, level6, level7, level8}
+	releases = []string{oldest, level2, level3, level4, level5, steps, ledger, chains, rounds, storms, known3, level6, level7, level8, level9}
 	previous = releases[len(releases)-1]
 )
 

@@ -10,7 +10,7 @@ import (
 )
 
 // Number is the release that this source belongs to. `make package` reads it from this line.
-const Number = "0.4.0"
+const Number = "0.5.0"
 
 // stamped is set by the linker: see LinkerFlag.
 var stamped string
@@ -21,7 +21,7 @@ const unversioned = "(devel)"
 // pseudoVersion matches the part before the commit in the version that Go gives to an untagged commit (https://go.dev/ref/mod#pseudo-versions).
 var pseudoVersion = regexp.MustCompile(`^v.*\d{14}-`)
 
-// String returns the release number, followed by the commit if it is known, as in "0.4.0 (0123456789ab)".
+// String returns the release number, followed by the commit if it is known, as in "0.5.0 (0123456789ab)".
 func String() string { return withBuild(Build()) }
 
 func withBuild(build string) string {
