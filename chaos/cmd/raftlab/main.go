@@ -83,6 +83,6 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 		checkcmd.Command(stdout), checkcmd.ReportCommand(stdout), checkcmd.ExportCommand(stdout), serve.Command(stdout),
 		simcmd.Command(stdout), bugscmd.Command(stdout), bugscmd.ReproduceCommand(stdout),
 		manual.Command(stdout), listcmd.Command(stdout), doctor.Command(stdout), cleancmd.Command(stdout),
-		execute.ChildCommand(stdout), execute.RowCommand(stdout),
+		execute.ChildCommand(stdout),
 	)
 }

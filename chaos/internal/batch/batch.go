@@ -79,7 +79,7 @@ func (b Batch) Run(ctx context.Context) Table {
 		switch {
 		case request.WaitsForEarlier || len(last) > 0:
 			last = append(last, i)
-		case request.Beside:
+		case request.OwnCore:
 			computing = append(computing, i)
 		default:
 			usual = append(usual, i)

@@ -23,8 +23,8 @@ type Request struct {
 	SimulatorSeeds int
 	// WaitsForEarlier is for a run that computes all the time, and would take the CPU from nodes in real time.
 	WaitsForEarlier bool
-	// Beside is for a run in virtual time, in a process of its own. Such runs take a core each, beside the runs that Batch.Parallel counts.
-	Beside bool
+	// OwnCore is for a run in virtual time, in a process of its own. Such runs take a core each, after the runs that Batch.Parallel counts.
+	OwnCore bool
 	// InSuite is for a row of `make chaos`. Its reader has not chosen the schedule, so the limits of that stay off the console.
 	InSuite bool
 	// Skipped says why this machine cannot execute the request. Its row has the verdict NOTHING.

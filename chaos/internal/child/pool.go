@@ -90,7 +90,7 @@ func (p *Pool) put(r *resident) {
 func Serve(execute func(order string) error) error {
 	ask := Parent[receipt, string]()
 	if ask == nil {
-		return errors.New("this process was not started by a hunt")
+		return errors.New("this process was not started by a hunt or a table")
 	}
 
 	var done receipt

@@ -82,7 +82,6 @@ type Plan struct {
 	Asked        Request // without the defaults
 	Schedule     schedule.Schedule
 	Unsupported  []string // fault types that the scenario leaves out, with the reasons
-	Listed       bool     // the run is one of several that `raftlab run` lists in a table
 	KeepsFailure bool     // a failed run keeps its programs, and gets a folder to send
 
 	// Resolve sets these.
@@ -255,7 +254,6 @@ func (p *Plan) WithSeed(seed string) (*Plan, error) {
 	}
 
 	again.Scenario = p.Scenario // a file in a folder of schedules gives its name to the run
-	again.Listed = p.Listed
 	again.KeepsFailure = p.KeepsFailure
 	return again, nil
 }

@@ -132,6 +132,8 @@ type Request struct {
 	Out string // directory in which the run directory is made
 	// Reused is true if the settings also serve other schedules. They may then name an old build that this schedule does not need.
 	Reused bool
+	// Listed is true if the run is one of several that a command lists in a table.
+	Listed bool
 	// PorcupineSteps is passed to the checker as linearizability.Options.PorcupineSteps.
 	PorcupineSteps int64
 

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,45 +25,42 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/host/hugeheap"
+	"raftlab/internal/host/scratch"
 )
 
-// A hunt executes each run in another process. The hunt writes a launch.Request into the directory Request.Out, and reads the run
-// directory from there, or else a refusal.
+// This file executes a run in a child process, for a hunt or for a table. The parent writes a launch.Request into a temporary directory,
+// and the child writes its ending there.
 const (
 	childName   = "execute-request"
 	requestFile = "request.json"
-	refusalFile = "refusal.json"
+	endingFile  = "ending.json"
 )
 
-// textsVariable brings launch.Request.Texts to a child, because the file of a request must have no secret.
-const textsVariable = "RAFTLAB_TEXTS"
-
-// HandOver returns the environment variable that gives a child the secrets of the plan.
-func HandOver(p *launch.Plan) string {
-	text, _ := json.Marshal(p.Asked.Texts) // strings always have an encoding
-	return textsVariable + "=" + string(text)
+// order tells a child where its request is. It also has the secrets of the request, so it never goes into a file or a command line: a
+// child of a pool reads it from a pipe, and a fresh child from orderVariable.
+type order struct {
+	Dir   string
+	Texts map[string]string // launch.Request.Texts
 }
 
-// takeOver returns the secrets in textsVariable, and unsets it, so that the programs that the child starts don't inherit them.
-func takeOver() (texts map[string]string) {
-	_ = json.Unmarshal([]byte(os.Getenv(textsVariable)), &texts) // without them, a request with stars is refused
-	os.Unsetenv(textsVariable)
-	return texts
+const orderVariable = "RAFTLAB_ORDER"
+
+// ending has what the parent can't read from the run directory.
+type ending struct {
+	RunDir     string        // empty if the run could not start
+	FirstWrite time.Duration // chaos.Result.FirstWrite
+	Error      string
+	ExitCode   int // of the error
 }
 
-// refusal is the error of a child.
-type refusal struct {
-	Error    string `json:"error"`
-	ExitCode int    `json:"exit_code"`
-}
-
-// ChildRunner lets a child execute the request in a directory. Its results are those of child.Run.
-type ChildRunner func(ctx context.Context, dir string) (last string, err error)
+// ChildRunner gives an encoded order to a child. Its results are those of child.Run.
+type ChildRunner func(ctx context.Context, order string) (last string, err error)
 
 // FreshChild starts a process for each request.
 func FreshChild(variables ...string) ChildRunner {
-	return func(ctx context.Context, dir string) (string, error) {
-		return child.Run(ctx, []string{childName, dir}, append(child.HideProcesses(), variables...)...)
+	return func(ctx context.Context, order string) (string, error) {
+		all := slices.Concat(child.HideProcesses(), variables, []string{orderVariable + "=" + order})
+		return child.Run(ctx, []string{childName}, all...)
 	}
 }
 
@@ -71,82 +70,107 @@ func NewPool(variables ...string) *child.Pool {
 	return &child.Pool{Arguments: []string{childName}, Variables: append(child.HideProcesses(), variables...)}
 }
 
-// InChild executes a request, and returns the result of its run.
-func InChild(ctx context.Context, r launch.Request, run ChildRunner) (verdict.Result, error) {
-	if err := writeJSON(filepath.Join(r.Out, requestFile), r); err != nil {
-		return verdict.Result{}, err
+// InChild is like [Run], but a child process resolves the request and executes it. The child gets the secrets of the request too.
+func InChild(ctx context.Context, r launch.Request, run ChildRunner) (chaos.Result, error) {
+	temp, err := scratch.Make()
+	if err != nil {
+		return chaos.Result{}, err
+	}
+	defer temp.Close()
+	if err := writeJSON(filepath.Join(temp.Path(), requestFile), r); err != nil {
+		return chaos.Result{}, err
 	}
 
-	last, ended := run(ctx, r.Out)
-	if name, missing := os.Readlink(filepath.Join(r.Out, "latest")); missing == nil {
-		return verdict.ReadResult(filepath.Join(r.Out, name))
+	encoded, _ := json.Marshal(order{Dir: temp.Path(), Texts: r.Texts}) // strings always have an encoding
+	last, failed := run(ctx, string(encoded))
+
+	var ended ending
+	if readJSON(filepath.Join(temp.Path(), endingFile), &ended) != nil {
+		return chaos.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", failed, last)
+	}
+	return ended.result()
+}
+
+// result returns what Run has returned in the child.
+func (e ending) result() (chaos.Result, error) {
+	if e.RunDir == "" {
+		return chaos.Result{}, e.err()
 	}
 
-	var refused refusal
-	if err := readJSON(filepath.Join(r.Out, refusalFile), &refused); err != nil {
-		return verdict.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", ended, last)
+	result, err := verdict.ReadResult(e.RunDir)
+	if err != nil {
+		return chaos.Result{}, cmp.Or(e.err(), err)
 	}
-	if refused.ExitCode != verdict.ExitUsage {
-		refused.ExitCode = verdict.ExitEnvironment
+	result.FirstWrite = e.FirstWrite
+	return result, e.err()
+}
+
+func (e ending) err() error {
+	switch {
+	case e.Error == "":
+		return nil
+	case e.ExitCode == verdict.ExitUsage:
+		return exit.With(verdict.ExitUsage, errors.New(e.Error))
 	}
-	return verdict.Result{}, exit.With(refused.ExitCode, errors.New(refused.Error))
+	return exit.With(verdict.ExitEnvironment, errors.New(e.Error))
 }
 
 // ChildCommand returns the hidden command that a child executes: the other side of InChild.
 func ChildCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use:    childName + " [DIRECTORY]",
-		Short:  "Execute runs on behalf of a hunt",
+		Use:    childName,
+		Short:  "Execute runs on behalf of a hunt or a table",
 		Hidden: true,
-		Args:   cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		Args:   cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
 			child.ShowProcesses()
-			texts := takeOver()
 			ctx, stop := cli.Interruptible()
 			defer stop()
 
-			if len(args) == 1 {
-				return executeIn(ctx, stdout, args[0], texts)
+			only, isFresh := os.LookupEnv(orderVariable)
+			if isFresh {
+				os.Unsetenv(orderVariable) // the programs that the run starts must not inherit the secrets
+				return executeOrder(ctx, stdout, only)
 			}
-			return child.Serve(func(dir string) error {
-				if e := exit.Of(executeIn(ctx, stdout, dir, texts)); e.Err != nil {
-					return e
-				}
-				return ctx.Err()
+			return child.Serve(func(order string) error {
+				return cmp.Or(executeOrder(ctx, stdout, order), ctx.Err())
 			})
 		},
 	}
 }
 
-// executeIn executes the request in a directory.
-func executeIn(ctx context.Context, stdout io.Writer, dir string, texts map[string]string) error {
-	r := launch.Request{Texts: texts}
-	if err := readJSON(filepath.Join(dir, requestFile), &r); err != nil {
+// executeOrder executes the request of an encoded order, and writes its ending.
+func executeOrder(ctx context.Context, stdout io.Writer, encoded string) error {
+	var o order
+	if err := json.Unmarshal([]byte(encoded), &o); err != nil {
+		return exit.Usage("%w", err)
+	}
+	r := launch.Request{Texts: o.Texts}
+	if err := readJSON(filepath.Join(o.Dir, requestFile), &r); err != nil {
 		return exit.Usage("%w", err)
 	}
 
-	e := exit.Of(executeRequest(ctx, stdout, r))
-	if e.Err != nil {
-		e.Err = cmp.Or(writeJSON(filepath.Join(dir, refusalFile), refusal{humanize.OneLine(e.Err), e.Code}), e.Err)
+	result, err := executeRequest(ctx, stdout, r)
+	ended := ending{RunDir: result.Dir, FirstWrite: result.FirstWrite}
+	if err != nil {
+		ended.Error = humanize.OneLine(err)
+		ended.ExitCode = exit.Of(err).Code
 	}
-	return e
+	return cmp.Or(writeJSON(filepath.Join(o.Dir, endingFile), ended), err)
 }
 
-func executeRequest(ctx context.Context, stdout io.Writer, r launch.Request) error {
+func executeRequest(ctx context.Context, stdout io.Writer, r launch.Request) (chaos.Result, error) {
 	guide := child.Parent[application.Report, application.Order]()
 	if r.Backend == "virtual" { // its start is a large part of such a run
 		hugeheap.Use()
 		composefile.Validated = true
 	}
+
 	p, err := launch.Resolve(r)
 	if err != nil {
-		return err
+		return chaos.Result{}, err
 	}
-	result, err := Run(ctx, stdout, p, guidedBy(guide))
-	if err != nil {
-		return err
-	}
-	return exit.Code(result.ExitCode)
+	return Run(ctx, stdout, p, guidedBy(guide))
 }
 
 func writeJSON(path string, value any) error {

@@ -5,13 +5,12 @@
 //
 // A FAIL is a result and no error. An error means that there is nothing to judge, for example because the nodes did not start.
 //
-// Start with [Run]. The other files execute it elsewhere or repeatedly: in a Kubernetes Job (job.go), in a child process of a
-// hunt (child.go) or of a table (beside.go), and with several seeds (seeds.go). A parent and its child talk through files in
-// one directory, and both sides are in the same source file.
+// Start with [Run]. The other files execute it elsewhere or repeatedly: in a Kubernetes Job (job.go), in a child process
+// (child.go), and with several seeds (seeds.go).
 //
 // A table is the list of results that a command with several runs prints, and a row is one run in it.
 //
-// Run builds the plan, which changes it; see launch.Plan.Build. Apart from that, the package only sets Listed in the plan of a child.
+// Run builds the plan, which changes it; see launch.Plan.Build.
 package execute
 
 import (

@@ -73,7 +73,7 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 	}
 
 	variables := func(within time.Duration) []string {
-		return []string{launch.BuiltVariable + "=" + built.Path(), child.FaultsVariable + "=" + within.String(), execute.HandOver(p)}
+		return []string{launch.BuiltVariable + "=" + built.Path(), child.FaultsVariable + "=" + within.String()}
 	}
 	pool := execute.NewPool(variables(0)...) // in virtual time, the schedule has the limit
 	defer pool.Close()
@@ -103,11 +103,11 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 		fresh := execute.FreshChild(variables(within)...)
 		switch {
 		case first || !p.Virtual(): // the first run compiles, on all cores
-			r, err = execute.InChild(ctx, request, fresh)
+			r, err = inChild(ctx, request, fresh)
 		case p.Application():
-			child.OnOneCore(func() { r, err = execute.InChild(ctx, request, fresh) })
+			child.OnOneCore(func() { r, err = inChild(ctx, request, fresh) })
 		default:
-			r, err = execute.InChild(ctx, request, pool.Run)
+			r, err = inChild(ctx, request, pool.Run)
 		}
 
 		if r.Verdict == chaos.Fail && !p.Application() {
@@ -143,13 +143,13 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 			request.ScheduleFile = file
 			request.Out = out
 			request.StopAt = stopAt
-			return execute.InChild(ctx, request, pool.Run)
+			return inChild(ctx, request, pool.Run)
 		}
 		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
 			if err := p.OrdinaryCopy(ctx); err != nil {
 				return verdict.Result{}, err
 			}
-			return replayOrdinary(ctx, run, out, execute.FreshChild(execute.HandOver(p)))
+			return replayOrdinary(ctx, run, out, p.Asked.Texts)
 		}
 	}
 
@@ -175,8 +175,17 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 	return clusterhunt.Run(ctx, h.Hunt)
 }
 
-// replayOrdinary repeats a run from virtual time once, with ordinary builds.
-func replayOrdinary(ctx context.Context, run, out string, runner execute.ChildRunner) (verdict.Result, error) {
+// inChild executes one run of the hunt. A run that has a directory has its error in its verdict, which the hunt judges like any other.
+func inChild(ctx context.Context, request launch.Request, runner execute.ChildRunner) (verdict.Result, error) {
+	result, err := execute.InChild(ctx, request, runner)
+	if result.Dir != "" {
+		return result, nil
+	}
+	return result, err
+}
+
+// replayOrdinary repeats a run from virtual time once, with ordinary builds. `secrets` is launch.Request.Texts, which no saved run has.
+func replayOrdinary(ctx context.Context, run, out string, secrets map[string]string) (verdict.Result, error) {
 	f, err := saved.Read(run)
 	if err == nil {
 		err = f.Vary(true, "", "")
@@ -184,5 +193,8 @@ func replayOrdinary(ctx context.Context, run, out string, runner execute.ChildRu
 	if err != nil {
 		return verdict.Result{}, err
 	}
-	return execute.InChild(ctx, f.Request(filepath.Join(run, chaos.ExecutedFile), f.Settings.Nodes, f.Settings.Clients, out), runner)
+
+	request := f.Request(filepath.Join(run, chaos.ExecutedFile), f.Settings.Nodes, f.Settings.Clients, out)
+	request.Texts = secrets
+	return inChild(ctx, request, execute.FreshChild())
 }

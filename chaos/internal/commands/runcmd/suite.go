@@ -158,7 +158,7 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 
 	requests = batch.Repeated(requests, f.Count, several.Seeding(f.Seed))
 	for i, r := range requests {
-		requests[i].Beside = r.Plan.Virtual() && f.Parallel != 1
+		requests[i].OwnCore = r.Plan.Virtual() && f.Parallel != 1
 	}
 	if part == wholeSuite || part == simulatorPart {
 		requests = append(requests, batch.Simulator(first, cmp.Or(simSeeds, suiteSeeds)))

@@ -21,6 +21,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/commands/cli"
 	"raftlab/chaos/internal/commands/console"
 	"raftlab/chaos/internal/commands/execute"
@@ -75,8 +76,8 @@ func executeRow(ctx context.Context, row *batch.Row, isCounted bool) (err error)
 	switch {
 	case row.SimulatorSeeds > 0:
 		simcmd.FillRow(ctx, row)
-	case row.Beside:
-		row.Result, err = execute.Beside(ctx, out, row.Plan)
+	case row.OwnCore:
+		row.Result, err = executeOnOwnCore(ctx, out, row.Plan.Asked)
 	case isCounted:
 		row.Result, err = execute.Run(ctx, out, row.Plan)
 	default:
@@ -95,6 +96,15 @@ func executeRow(ctx context.Context, row *batch.Row, isCounted bool) (err error)
 		row.Warnings = append(row.Warnings, "the output of a run was not saved: "+humanize.OneLine(unsaved))
 	}
 	return err
+}
+
+// executeOnOwnCore executes a row in a child process. A run in virtual time leaves its process only one core, so rows can't share one.
+func executeOnOwnCore(ctx context.Context, out io.Writer, request launch.Request) (chaos.Result, error) {
+	core, release := child.LendCore()
+	defer release()
+
+	request.Listed = true
+	return execute.InChild(child.Followed(ctx, out), request, execute.FreshChild(core))
 }
 
 // showTable prints the table, and writes its files.

@@ -66,3 +66,25 @@ func TestMakeChaosFindsALeaderThatWaitsForASilentSnapshotReceiver(t *testing.T) 
 		t.Errorf("exit code %d:\n%s", code, &said)
 	}
 }
+
+func TestRunsInChildProcessesGetTheSecretsOfTheCommand(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	const secret = "made-up-4711"
+
+	for name, line := range map[string]string{
+		"a table": "run --suite virtual --parallel 2 --mutant local-read --until-fail",
+		"a hunt":  "hunt --mutant local-read --until-fail",
+	} {
+		t.Run(name, func(t *testing.T) {
+			var said strings.Builder
+			out := t.TempDir()
+			line += " --backend virtual --seed 1 --node-env API_TOKEN=" + secret + " --out " + out
+
+			code := run(t, strings.Fields(line), &said)
+			if code != verdict.ExitFail || strings.Contains(said.String(), secret) {
+				t.Errorf("exit code %d:\n%s", code, &said)
+			}
+		})
+	}
+}
