@@ -7,6 +7,9 @@
 //
 // Each request has its own plan, so the runs of a batch can differ in scenario, system, workload and backend. The rows have the
 // order of the requests, however many runs execute at a time.
+//
+// Other work lengthens what a run in real time measures. So a batch first builds all programs, then executes the runs in real time, and
+// only then those that compute all the time.
 package batch
 
 import (
@@ -30,8 +33,13 @@ type Batch struct {
 	Requests []Request
 	Parallel int // number of runs at a time
 
+	// Build, if set, compiles the programs of a plan ahead of its runs.
+	Build func(context.Context, *launch.Plan)
 	// Execute performs one run, and sets the result of its row. It may change the plan of the row, which is a copy.
 	Execute func(ctx context.Context, row *Row) error
+	// Postpone, if set, gets each row whose run an overloaded machine has left without a verdict. The batch repeats that run once, by
+	// itself, and only the second run counts.
+	Postpone func(Row)
 	// Enough, if set, gets each row when its run has ended, one at a time. After it has returned true, no further run starts.
 	Enough func(Row) bool
 }
@@ -68,6 +76,12 @@ func NotRun(r Request) Row {
 // CouldNotStart reports whether an error has ended the run before it had a directory.
 func (r Row) CouldNotStart() bool { return r.Err != nil && r.Dir == "" }
 
+// wasOverloaded reports whether the run has no verdict on the system, and has measured an overload of the machine.
+func (r Row) wasOverloaded() bool {
+	isInconclusive := r.Verdict == chaos.Unknown || r.Verdict == chaos.Environment
+	return isInconclusive && !r.Interrupted && !r.Overload.IsZero()
+}
+
 // Run returns a row for each request, except for those that were not needed: the requests after Enough, and the further tries of
 // a plan that could not start. A run that could not start has the verdict ENVIRONMENT.
 func (b Batch) Run(ctx context.Context) Table {
@@ -86,14 +100,11 @@ func (b Batch) Run(ctx context.Context) Table {
 		}
 	}
 
-	cores := make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
-	cores <- struct{}{} // for all usual runs, which mostly wait
-	var beside sync.WaitGroup
-	beside.Go(func() { e.runLane(ctx, computing, cores) })
-	e.runLane(ctx, usual, make(chan struct{}, max(1, b.Parallel)))
-	<-cores
-	beside.Wait()
-	e.runLane(ctx, last, make(chan struct{}, 1))
+	e.buildAhead(ctx, usual)
+	e.runLane(ctx, usual, max(1, b.Parallel))
+	e.repeatOverloaded(ctx)
+	e.runLane(ctx, computing, max(2, runtime.GOMAXPROCS(0)))
+	e.runLane(ctx, last, 1)
 
 	return slices.DeleteFunc(e.rows, func(row Row) bool { return row.Verdict == "" })
 }
@@ -105,11 +116,34 @@ type execution struct {
 	needs needs
 }
 
-// runLane starts each of some requests when it gets a slot, and waits for their ends.
-func (e *execution) runLane(ctx context.Context, indexes []int, slots chan struct{}) {
+// buildAhead builds each system for each of its backends, if that could otherwise happen beside or after one of the `usual` runs in real
+// time. With a single system and backend, the first runs all wait for the same build.
+func (e *execution) buildAhead(ctx context.Context, usual []int) {
+	type build struct{ subject, where string }
+	var plans []*launch.Plan
+	isListed := map[build]bool{}
+	for _, r := range e.Requests {
+		if r.Skipped == "" && r.SimulatorSeeds == 0 && !isListed[build{r.Subject, r.Where}] {
+			isListed[build{r.Subject, r.Where}] = true
+			plans = append(plans, r.Plan)
+		}
+	}
+
+	hasRealTime := slices.ContainsFunc(usual, func(i int) bool { return !e.Requests[i].Plan.Virtual() })
+	if e.Build == nil || !hasRealTime || len(plans) < 2 {
+		return
+	}
+	for _, p := range plans {
+		e.Build(ctx, p)
+	}
+}
+
+// runLane executes some requests, `parallel` at a time, and waits for their ends.
+func (e *execution) runLane(ctx context.Context, indexes []int, parallel int) {
 	var running sync.WaitGroup
 	defer running.Wait()
 
+	slots := make(chan struct{}, parallel)
 	for _, i := range indexes {
 		request := e.Requests[i]
 		slots <- struct{}{}
@@ -127,9 +161,36 @@ func (e *execution) runLane(ctx context.Context, indexes []int, slots chan struc
 
 		running.Go(func() {
 			defer release()
-			e.perform(ctx, &e.rows[i])
-			e.needs.note(request, e.rows[i])
+			row := &e.rows[i]
+			e.perform(ctx, row)
+			if e.isPostponed(*row) {
+				e.Postpone(*row)
+			} else {
+				e.needs.note(request, *row)
+			}
 		})
+	}
+}
+
+func (e *execution) isPostponed(row Row) bool {
+	return e.Postpone != nil && !row.OwnCore && !row.WaitsForEarlier && row.wasOverloaded()
+}
+
+// repeatOverloaded executes each postponed row again, one at a time. If no further run may start, the first result stands.
+func (e *execution) repeatOverloaded(ctx context.Context) {
+	for i, first := range e.rows {
+		if !e.isPostponed(first) {
+			continue
+		}
+
+		request := e.Requests[i]
+		if ctx.Err() == nil && e.needs.has(request) {
+			row := &e.rows[i]
+			*row = NotRun(request)
+			e.perform(ctx, row)
+			row.Warnings = append(row.Warnings, "repeated by itself, because the machine was overloaded during the first run, "+first.Dir)
+		}
+		e.needs.note(request, e.rows[i])
 	}
 }
 

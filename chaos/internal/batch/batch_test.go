@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/observe/overload"
 )
 
 // requested returns the request for these arguments of `raftlab run`.
@@ -81,6 +84,72 @@ func TestRunsOverlapButTheSimulatorWaitsForAll(t *testing.T) {
 	table := Batch{Requests: []Request{real, real, Simulator(real.Plan, 1)}, Parallel: 3, Execute: execute}.Run(t.Context())
 	if len(table.With(chaos.Pass)) != 3 {
 		t.Errorf("got %s", names(table))
+	}
+}
+
+func TestAllBuildsComeFirstAndRealTimeRunsAlone(t *testing.T) {
+	real := requested(t, "default")
+	virtual := real
+	virtual.Where = "virtual time"
+	virtual.OwnCore = true
+
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var events []string
+		note := func(event string) {
+			mu.Lock()
+			defer mu.Unlock()
+			events = append(events, event)
+		}
+
+		b := Batch{Requests: []Request{virtual, real}, Parallel: 3}
+		b.Build = func(context.Context, *launch.Plan) { note("build") }
+		b.Execute = func(ctx context.Context, row *Row) error {
+			if row.OwnCore {
+				note("virtual begins")
+			} else {
+				synctest.Sleep(time.Minute)
+				note("real ends")
+			}
+			return passes(ctx, row)
+		}
+		b.Run(t.Context())
+
+		if want := []string{"build", "build", "real ends", "virtual begins"}; !slices.Equal(events, want) {
+			t.Errorf("got %q, want %q", events, want)
+		}
+	})
+}
+
+func TestOnlyASecondRunDecidesARowThatAnOverloadLeftInconclusive(t *testing.T) {
+	busy := overload.Sign{Load: 39, Cores: 2}
+	for name, c := range map[string]struct {
+		sign     overload.Sign
+		verdicts []chaos.Verdict // of each run that must take place
+	}{
+		"the second run passes":       {busy, []chaos.Verdict{chaos.Unknown, chaos.Pass}},
+		"the second run fails":        {busy, []chaos.Verdict{chaos.Unknown, chaos.Fail}},
+		"there is no third run":       {busy, []chaos.Verdict{chaos.Unknown, chaos.Unknown}},
+		"a failure is not repeated":   {busy, []chaos.Verdict{chaos.Fail}},
+		"an idle machine is no cause": {overload.Sign{}, []chaos.Verdict{chaos.Unknown}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runs, postponed, ended := 0, 0, 0
+			b := Batch{Requests: []Request{requested(t, "default")}, Postpone: func(Row) { postponed++ }}
+			b.Execute = func(_ context.Context, row *Row) error {
+				row.Verdict = c.verdicts[min(runs, len(c.verdicts)-1)]
+				row.Overload = c.sign
+				runs++
+				return nil
+			}
+			b.Enough = func(Row) bool { ended++; return false }
+
+			row := b.Run(t.Context())[0]
+			repeats := len(c.verdicts) - 1
+			if runs != 1+repeats || row.Verdict != c.verdicts[repeats] || postponed != repeats || len(row.Warnings) != repeats || ended != 1 {
+				t.Errorf("got %s after %d runs, %d postponed, %d ended, and the warnings %q", row.Verdict, runs, postponed, ended, row.Warnings)
+			}
+		})
 	}
 }
 

@@ -25,16 +25,25 @@ const (
 	reasonMax = 400
 )
 
-// Print prints a line for each scenario, the remarks, why rows did not pass, and the explanation of the first failure.
+// Print prints a line for each scenario, the remarks, why rows did not pass, and the explanation of the first failure. It leaves out the
+// lines that were printed when their runs ended: see Columns.
 func (t Table) Print(stdout io.Writer) {
-	lines := aligned(t.verdictLines())
-	if t.isOfOneCluster() {
-		lines = t.clusterLines()
-	}
-
-	for _, line := range slices.Concat(lines, t.remarkLines(), t.reasonLines(), t.firstFailure()) {
+	for _, line := range slices.Concat(t.scenarioLines(), t.remarkLines(), t.reasonLines(), t.firstFailure()) {
 		fmt.Fprintln(stdout, line)
 	}
+}
+
+func (t Table) scenarioLines() []string {
+	columns := ColumnsOf(sets.Map(t, func(row Row) Request { return row.Request }))
+	hasPrintedRows := columns != nil && slices.ContainsFunc(t, func(row Row) bool { return row.Tried })
+
+	switch {
+	case hasPrintedRows:
+		return sets.Map(sets.Filter(t, func(row Row) bool { return !row.Tried }), columns.Line)
+	case t.isOfOneCluster():
+		return t.clusterLines()
+	}
+	return aligned(t.verdictLines())
 }
 
 // aligned returns the rows with their cells in columns.
@@ -71,9 +80,9 @@ func (t Table) clusterLines() (lines []string) {
 
 	cases := t.cases()
 	for width := faultWidthMax; width >= faultWidthMin; width-- {
-		rows := [][]string{slices.Concat([]string{"SCENARIO"}, figureHeads, []string{"RESULT"})}
+		rows := [][]string{clusterHeads()}
 		for _, tries := range cases {
-			rows = append(rows, slices.Concat([]string{tries[0].scenario()}, tries.figureCells(width), []string{tries.cell()}))
+			rows = append(rows, tries.clusterCells(width))
 		}
 		lines = aligned(rows)
 		if !slices.ContainsFunc(lines, isTooWide) {
@@ -84,6 +93,15 @@ func (t Table) clusterLines() (lines []string) {
 }
 
 var figureHeads = []string{"WHERE", "WORKLOAD", "FAULTS", "OPS", "RECOVERY TIME", "CHECKER"}
+
+func clusterHeads() []string {
+	return slices.Concat([]string{"SCENARIO"}, figureHeads, []string{"RESULT"})
+}
+
+// clusterCells is the line of the tries of one plan, in the order of clusterHeads.
+func (t Table) clusterCells(faultWidth int) []string {
+	return slices.Concat([]string{t[0].scenario()}, t.figureCells(faultWidth), []string{t.cell()})
+}
 
 // figureCells sums up the tries of one plan, in the order of figureHeads.
 func (t Table) figureCells(faultWidth int) []string {

@@ -119,7 +119,7 @@ func TestTheSuitePrintsItsWarningsAndLeavesItsLimitsToThePage(t *testing.T) {
 	row.Limits = []string{"a permanent limit"}
 	row.Warnings = []string{"a weakness"}
 
-	if got := printed(Table{row}); !strings.HasSuffix(got, "PASS\nwarning a weakness (a)\n") {
+	if got := printed(Table{row}); got != "warning a weakness (a)\n" { // the row was printed when it ended
 		t.Errorf("got\n%s", got)
 	}
 	if !strings.Contains(written(t, Table{row}, t.TempDir(), HTMLFile), "a permanent limit") {

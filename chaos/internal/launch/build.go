@@ -123,6 +123,24 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	return test, cleanup, nil
 }
 
+// BuildAhead builds the programs and images of the plan without a run, and leaves the plan as it is. A later Build finds them in the
+// directory of BuiltVariable, or else in the caches of Go and Docker.
+func (p Plan) BuildAhead(ctx context.Context) (err error) {
+	if p.AsJob() { // its pod builds
+		return nil
+	}
+	if err := p.prepareFolder(); err != nil {
+		return err
+	}
+
+	s := &setup{stdout: io.Discard}
+	if s.temp, err = scratch.Make(); err != nil {
+		return err
+	}
+	defer s.close()
+	return p.backend.build(ctx, &p, s)
+}
+
 func whyNoDocker(err error) string {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):

@@ -12,16 +12,18 @@ import (
 )
 
 // Progress shows how far a batch has come. A terminal gets a status line that is updated in place. A pipe gets that line after
-// each pipeInterval, so a CI log is short, but never silent for long.
+// each pipeInterval without a row, so a CI log is short, but never silent for long.
 type Progress struct {
 	Console *Console
 	Total   int
 	Began   time.Time
+	Columns batch.Columns // if set, each row is printed when it finishes
 
 	mu           sync.Mutex
 	running      []string
 	notices      []string // already printed
 	done, failed int
+	hasNewRow    bool // since the last status
 }
 
 // Show keeps the status current. The returned function erases the line of a terminal.
@@ -41,7 +43,10 @@ func (p *Progress) Show() (stop func()) {
 			select {
 			case <-ticks:
 				p.mu.Lock()
-				output(p.status())
+				if p.Console.Live || !p.hasNewRow {
+					output(p.status())
+				}
+				p.hasNewRow = false
 				p.mu.Unlock()
 			case <-stopped:
 				return
@@ -61,18 +66,39 @@ func (p *Progress) Start(row batch.Row) {
 	p.update(func() { p.running = append(p.running, row.Name) })
 }
 
-// Finish counts a row as done.
+// Finish counts a row as done, and prints it if there are columns.
 func (p *Progress) Finish(row batch.Row) {
 	p.update(func() {
-		i := slices.Index(p.running, row.Name)
-		if i >= 0 { // a try whose plan cannot be resolved never starts
-			p.running = slices.Delete(p.running, i, i+1)
-		}
+		p.stopRunning(row)
 		p.done++
 		if row.Verdict == chaos.Fail {
 			p.failed++
 		}
+		if p.Columns == nil {
+			return
+		}
+
+		if p.done == 1 {
+			p.Console.Line(p.Columns.Head())
+		}
+		p.Console.Line(p.Columns.Line(row))
+		p.hasNewRow = true
 	})
+}
+
+// Postpone says that a row will run again.
+func (p *Progress) Postpone(row batch.Row) {
+	p.update(func() {
+		p.stopRunning(row)
+		p.Console.Line(fmt.Sprintf("note    %s was inconclusive on an overloaded machine (%v); it will run again by itself", row.Name, row.Overload))
+	})
+}
+
+func (p *Progress) stopRunning(row batch.Row) {
+	i := slices.Index(p.running, row.Name)
+	if i >= 0 { // a try whose plan cannot be resolved never starts
+		p.running = slices.Delete(p.running, i, i+1)
+	}
 }
 
 // Notice prints a note of a run, unless another run has already given the same one.

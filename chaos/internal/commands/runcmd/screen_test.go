@@ -65,3 +65,24 @@ func TestAPassingSuiteFitsOnOneScreen(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSuitePrintsEachRowOnceAndBeforeTheNextRunStarts(t *testing.T) {
+	requests := suiteOfProcesses(t, overlay.Supported())[:2]
+	t.Chdir(t.TempDir())
+
+	var said strings.Builder
+	var beforeLastRun string
+	execute := func(ctx context.Context, row *batch.Row) error {
+		beforeLastRun = said.String()
+		return passWordily(ctx, row)
+	}
+	table := several.RunShowingProgress(t.Context(), &said, batch.Batch{
+		Requests: requests, Execute: execute, Enough: func(batch.Row) bool { return false },
+	})
+	table.Print(&said)
+
+	firstRow := "\n" + requests[0].Name + " "
+	if !strings.Contains(beforeLastRun, firstRow) || strings.Count(said.String(), firstRow) != 1 {
+		t.Errorf("before the last run:\n%s\nin the end:\n%s", beforeLastRun, &said)
+	}
+}

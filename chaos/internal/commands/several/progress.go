@@ -19,7 +19,7 @@ import (
 func RunShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) batch.Table {
 	announceBatch(ctx, stdout, b.Requests)
 	toRun := sets.Filter(b.Requests, func(r batch.Request) bool { return r.Skipped == "" })
-	progress := &console.Progress{Console: console.New(stdout), Total: len(toRun), Began: time.Now()}
+	progress := &console.Progress{Console: console.New(stdout), Total: len(toRun), Began: time.Now(), Columns: batch.ColumnsOf(b.Requests)}
 	stop := progress.Show()
 	defer stop()
 
@@ -28,6 +28,7 @@ func RunShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) ba
 		progress.Start(*row)
 		return b.Execute(ctx, row)
 	}
+	watched.Postpone = progress.Postpone
 	watched.Enough = func(row batch.Row) bool {
 		progress.Finish(row)
 		return b.Enough(row)

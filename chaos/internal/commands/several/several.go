@@ -45,6 +45,7 @@ func Run(ctx context.Context, stdout io.Writer, requests []batch.Request, f *lau
 	if first.Adopted() { // all runs use the same nodes
 		b.Parallel = 1
 	}
+	b.Build = func(ctx context.Context, p *launch.Plan) { _ = p.BuildAhead(ctx) } // the rows of the plan report an error
 	b.Execute = func(ctx context.Context, row *batch.Row) error { return executeRow(ctx, row, f.Count > 1) }
 	b.Enough = func(row batch.Row) bool { return isWrongOption(row) || f.UntilFail && row.Verdict == chaos.Fail }
 	table := RunShowingProgress(ctx, stdout, b)
