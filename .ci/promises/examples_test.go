@@ -32,6 +32,13 @@ func moduleOf(t *testing.T, source string) string {
 	return strings.TrimSpace(output(t, source, "go", "list", "-m"))
 }
 
+// newUsersModule returns the directory of an empty module.
+func newUsersModule(t *testing.T) string {
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/user\n\ngo 1.27.0\n"), 0o644))
+	return dir
+}
+
 // goInUsersModule runs the go command in a module that imports today's source, as a user does after an upgrade.
 func goInUsersModule(t *testing.T, dir string, args ...string) {
 	t.Helper()
@@ -53,8 +60,7 @@ func goInUsersModule(t *testing.T, dir string, args ...string) {
 // Tests of each release keep the Go code of its pages equal to these files, and to the modules of the next test.
 func TestThePackageExamplesOfThePreviousReleasePassInAnotherModule(t *testing.T) {
 	t.Parallel()
-	dir, release := t.TempDir(), path(previous, "source")
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/user\n\ngo 1.27.0\n"), 0o644))
+	dir, release := newUsersModule(t), path(previous, "source")
 
 	examples := strings.Fields(output(t, release, "find", ".", "-name", "example_test.go"))
 	if len(examples) < 5 {
@@ -92,4 +98,12 @@ func TestTheExampleModulesOfThePreviousReleasePassUnchanged(t *testing.T) {
 			goInUsersModule(t, filepath.Join(examples, name), args...)
 		})
 	}
+}
+
+func TestACopyOfTodaysOnePageExampleCompilesInAnotherModule(t *testing.T) {
+	t.Parallel()
+	dir := newUsersModule(t)
+	must(t, os.CopyFS(dir, os.DirFS(path(today, "source", "harness", "examples", "raftd"))))
+
+	goInUsersModule(t, dir, "test", "-vet=off", "-ldflags=-s", "-short", ".")
 }

@@ -1,6 +1,9 @@
 // This is the whole harness on one page. It runs the code behind each container row of `make chaos`, and needs Docker:
 //
 //	go test -v ./harness/examples/raftd
+//
+// In a test of your own, pass the chaos.Test to chaostest.Run, which fails the test for any verdict but PASS. For that, and for a porcupine
+// model of your own, see sections 3 and 4 of harness/docs/guides/go-tests.md.
 package raftd_test
 
 import (
@@ -33,9 +36,8 @@ const faults = `
 
 func Example() {
 	ctx := context.Background()
-	runs, err := os.MkdirTemp("", "raftlab-example-") // keep it to read report.html
+	runs, err := os.MkdirTemp("", "raftlab-example-")
 	check(err)
-	defer os.RemoveAll(runs)
 
 	plan, err := schedule.ParseSchedule(strings.NewReader(faults))
 	check(err)
@@ -68,6 +70,12 @@ func Example() {
 	check(err)
 	log.Printf("%s: %s", result.Verdict, result.Reason)
 
+	fmt.Println("verdict:", result.Verdict)
+	if result.Verdict == chaos.Pass {
+		defer os.RemoveAll(runs)
+	} else {
+		log.Print("report: ", filepath.Join(result.Dir, "report.html"))
+	}
 	for _, fault := range result.Faults {
 		fmt.Printf("fault #%d: %s\n", fault.Number, fault.Evidence.Outcome.Word())
 	}
@@ -88,6 +96,7 @@ func Example() {
 	fmt.Println("porcupine after one forged read:", askPorcupine(ctx, history.Operations))
 
 	// Output:
+	// verdict: PASS
 	// fault #1: verified
 	// fault #2: verified
 	// fault #3: verified

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"raftlab/harness/cluster/docker"
-	_ "raftlab/internal/testenv" // disables Ryuk, so that the example needs no registry
 )
 
 // TestMain skips the example where a test would skip itself.
@@ -18,6 +17,12 @@ func TestMain(m *testing.M) {
 	if testing.Short() {
 		log.Print("skipped by -short; `make test-all` runs it")
 		return
+	}
+
+	// Ryuk removes the containers of a killed test, but its image needs a registry. To use it, set this variable to false.
+	const noRyuk = "TESTCONTAINERS_RYUK_DISABLED"
+	if os.Getenv(noRyuk) == "" {
+		os.Setenv(noRyuk, "true")
 	}
 
 	err := docker.Available(context.Background())
