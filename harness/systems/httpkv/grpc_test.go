@@ -414,7 +414,7 @@ func TestAMistakeInGRPCHasOneErrorBeforeAnyCall(t *testing.T) {
 	for _, c := range []struct{ field, value, want string }{
 		{"proto", "gone.proto", "proto: open gone.proto: "},
 		{"proto", invalid, "kv.proto:3:28: syntax error: expecting ';'"},
-		{"proto", grpctest.Write(t, "service KV { rpc Get(M) returns (M); }"), `cannot resolve input: "*.M" not found`},
+		{"proto", grpctest.Write(t, "service KV { rpc Get(M) returns (M); }"), "kv.proto:3:22: method store.v1.KV.Get: unknown request type M"},
 		{"proto", grpctest.Write(t, "message M {}"), "kv.proto: no service is defined there"},
 		{"proto", withBytes, "get: the field key has the type bytes, so it takes Base64, such as {key64}"},
 		{"get", `KV/Comand {"key":"{key}"}`, "get: there is no method KV/Comand; did you mean KV/Command?"},

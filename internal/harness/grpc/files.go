@@ -4,44 +4,39 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
-	"google.golang.org/protobuf/reflect/protodesc"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	// These are the well-known types, which a .proto file imports from protoc.
-	_ "google.golang.org/protobuf/types/known/anypb"
-	_ "google.golang.org/protobuf/types/known/durationpb"
-	_ "google.golang.org/protobuf/types/known/emptypb"
-	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
-	_ "google.golang.org/protobuf/types/known/structpb"
-	_ "google.golang.org/protobuf/types/known/timestamppb"
-	_ "google.golang.org/protobuf/types/known/wrapperspb"
+	"raftlab/internal/text/plaintext"
 )
 
-// ReadFiles returns the methods in .proto files. It looks for an import in the directory of the importing file, in each one above it,
-// and among the listed files. An import may be missing if it only defines options, as google/api/annotations.proto does.
+// ReadFiles returns the methods in .proto files. An import may be missing: Find then refuses the methods whose request or reply needs it.
+// If that leaves no method, ReadFiles returns the error itself.
 func ReadFiles(paths ...string) (Schema, error) {
 	var schema Schema
 	for _, path := range paths {
-		l := linker{read: parseFile, locate: func(name, importer string) string { return locate(name, importer, paths) }}
+		l := newLinker(listedFiles(paths))
 		file, err := l.link(filepath.Clean(path))
 		if err != nil {
 			return nil, err
 		}
-		schema = schema.with(file)
+		schema = schema.with(l.methodsOf(file))
 	}
 
 	if len(schema) == 0 {
 		return nil, fmt.Errorf("%s: %w", strings.Join(paths, ", "), ErrNoService)
+	}
+	if !slices.ContainsFunc(schema, func(m Method) bool { return m.incomplete == nil }) {
+		return nil, schema[0].incomplete
 	}
 	return schema, nil
 }
@@ -49,10 +44,28 @@ func ReadFiles(paths ...string) (Schema, error) {
 // ErrNoService is the error of .proto files that are valid, but define no method.
 var ErrNoService = errors.New("no service is defined there")
 
-func parseFile(path string) (*descriptorpb.FileDescriptorProto, error) {
-	text, err := os.ReadFile(path)
+// listedFiles is the source of the .proto files that a user has listed, and of those around them.
+type listedFiles []string
+
+func (listedFiles) read(path string) (parser.Result, error) {
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
+	}
+	defer file.Close()
+
+	// protoc allows any encoding in comments, which package plaintext would refuse.
+	text, err := io.ReadAll(io.LimitReader(file, plaintext.SettingsBytesMax+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > plaintext.SettingsBytesMax {
+		return nil, fmt.Errorf("%s is larger than %d MiB, which is the limit", path, plaintext.SettingsBytesMax>>20)
+	}
+
+	edition := laterEdition.FindSubmatch(text)
+	if edition != nil {
+		text = asEdition2023(text)
 	}
 
 	handler := reporter.NewHandler(nil)
@@ -64,106 +77,64 @@ func parseFile(path string) (*descriptorpb.FileDescriptorProto, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = options.InterpretUnlinkedOptions(parsed) // the standard ones, such as allow_alias
-	return parsed.FileDescriptorProto(), err
+
+	if edition != nil { // it decides which options exist
+		parsed.FileDescriptorProto().Edition = new(descriptorpb.Edition(descriptorpb.Edition_value["EDITION_"+string(edition[2])]))
+	}
+	_, err = options.InterpretUnlinkedOptions(parsed) // the standard ones, such as json_name and features
+	return parsed, err
 }
 
-// locate returns the path of an imported file, or an empty string.
-func locate(name, importer string, listed []string) string {
-	for dir := filepath.Dir(importer); ; dir = filepath.Join(dir, "..") {
-		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			return filepath.Join(dir, name)
-		}
-		if full, err := filepath.Abs(dir); err != nil || full == filepath.Dir(full) {
-			break
-		}
-	}
+// gap matches what may separate two tokens.
+const gap = `(?:\s|//.*\n|/\*(?:[^*]|\*+[^*/])*\*+/)`
 
-	for _, path := range listed {
-		if strings.HasSuffix("/"+filepath.ToSlash(path), "/"+name) {
-			return filepath.Clean(path)
-		}
+var (
+	laterEdition = regexp.MustCompile(`^(\x{feff}?` + gap + `*edition` + gap + `*=` + gap + `*["'])(2024|2026)`)
+	visibility   = regexp.MustCompile(`\b(export|local)` + gap + `+(?:message|enum)` + gap + `+\w+` + gap + `*\{`)
+	optionImport = regexp.MustCompile(`\bimport` + gap + `+(option)\b`)
+)
+
+// asEdition2023 rewrites a file of edition 2024 or 2026, because protocompile's stable parser reads no later edition than 2023.
+// These editions encode messages in the same way. Their new keywords only restrict what other files may use, so they become spaces,
+// and errors keep their columns.
+func asEdition2023(text []byte) []byte {
+	text = laterEdition.ReplaceAll(text, []byte("${1}2023"))
+	for _, match := range slices.Concat(visibility.FindAllSubmatchIndex(text, -1), optionImport.FindAllSubmatchIndex(text, -1)) {
+		keyword := text[match[2]:match[3]]
+		copy(keyword, bytes.Repeat([]byte(" "), len(keyword)))
 	}
-	return ""
+	return text
 }
 
-// linker resolves the names of types in a file and its imports.
-type linker struct {
-	read   func(path string) (*descriptorpb.FileDescriptorProto, error)
-	locate func(name, importer string) (path string)
+// locate stands in for protoc's include paths. It looks in the directory of the importing file, in each one above it, and among the
+// listed files. An import may begin with the path of its module or repository, which a checkout lacks, so ever shorter ends of the name
+// follow. Types are resolved by their full names, so an unrelated file that matches such an end defines none that is needed.
+func (listed listedFiles) locate(name, importer string) (found []candidate) {
+	dirs := []string{filepath.Dir(importer)}
+	for full, _ := filepath.Abs(dirs[0]); full != filepath.Dir(full); full = filepath.Dir(full) {
+		dirs = append(dirs, filepath.Join(dirs[len(dirs)-1], ".."))
+	}
 
-	files protoregistry.Files
-	open  []string // the files whose imports are being linked
+	for end := name; end != ""; _, end, _ = strings.Cut(end, "/") {
+		for _, dir := range dirs {
+			if info, err := os.Stat(filepath.Join(dir, end)); err == nil && !info.IsDir() {
+				found = append(found, candidate{path: filepath.Join(dir, end), isExact: end == name})
+			}
+		}
+		for _, path := range listed {
+			if strings.HasSuffix("/"+filepath.ToSlash(path), "/"+end) {
+				found = append(found, candidate{path: filepath.Clean(path), isExact: end == name})
+			}
+		}
+	}
+	return found
 }
 
-func (l *linker) link(path string) (protoreflect.FileDescriptor, error) {
-	if file, err := l.files.FindFileByPath(path); err == nil {
-		return file, nil
+// identity is the same for all paths of one file.
+func (listedFiles) identity(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		path = resolved
 	}
-	if slices.Contains(l.open, path) {
-		return nil, fmt.Errorf("%s imports itself", path)
-	}
-	l.open = append(l.open, path)
-	defer func() { l.open = l.open[:len(l.open)-1] }()
-
-	source, err := l.read(path)
-	if err != nil {
-		return nil, err
-	}
-	missing, err := l.linkImports(source)
-	if err != nil {
-		return nil, err
-	}
-
-	file, err := protodesc.NewFile(source, &l.files)
-	if err == nil {
-		err = l.files.RegisterFile(file)
-	}
-	if err != nil && len(missing) > 0 {
-		return nil, fmt.Errorf("%s: %w; these imports were not found, so list their files too: %s", path, plain(err), strings.Join(missing, ", "))
-	} else if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, plain(err))
-	}
-	return file, nil
-}
-
-// linkImports replaces each import of a file by the path under which it is linked. It removes and returns those that don't exist.
-func (l *linker) linkImports(source *descriptorpb.FileDescriptorProto) (missing []string, err error) {
-	names, public := source.Dependency, source.PublicDependency
-	source.Dependency, source.PublicDependency, source.WeakDependency = nil, nil, nil
-
-	for i, name := range names {
-		file, err := l.linkImport(name, source.GetName())
-		if err != nil {
-			return nil, err
-		}
-		if file == nil {
-			missing = append(missing, name)
-			continue
-		}
-
-		if slices.Contains(public, int32(i)) {
-			source.PublicDependency = append(source.PublicDependency, int32(len(source.Dependency)))
-		}
-		source.Dependency = append(source.Dependency, file.Path())
-	}
-
-	source.Extension = nil // these define options
-	return missing, nil
-}
-
-// linkImport returns nil for a file that doesn't exist.
-func (l *linker) linkImport(name, importer string) (protoreflect.FileDescriptor, error) {
-	if file, err := l.files.FindFileByPath(name); err == nil {
-		return file, nil
-	}
-	if file, err := protoregistry.GlobalFiles.FindFileByPath(name); err == nil && strings.HasPrefix(name, "google/protobuf/") {
-		return file, l.files.RegisterFile(file)
-	}
-
-	path := l.locate(name, importer)
-	if path == "" {
-		return nil, nil
-	}
-	return l.link(path)
+	full, _ := filepath.Abs(path) // it fails only without a working directory, and then no file can be read
+	return full
 }

@@ -196,11 +196,40 @@ func TestFilesAreReadAsProjectsKeepThem(t *testing.T) {
 			`message M { optional string key = 1; map<string, E> es = 2; } ` + service},
 		"proto2":     {"p/kv/kv.proto": `syntax = "proto2"; message M { required string key = 1; optional int32 n = 2 [default = 7]; } ` + service},
 		"an edition": {"p/kv/kv.proto": `edition = "2023"; ` + message + service},
-		"Windows":    {"p/kv/kv.proto": "\ufeff" + proto3 + "\r\n// a comment\r\n" + message + "\r\n" + service},
+		"edition 2024": {"p/kv/kv.proto": "// A store.\n" + `edition = "2024"; import option "gone.proto"; ` +
+			`option features.enforce_naming_style = STYLE_LEGACY; option features.(pb.go).api_level = API_OPEN; ` +
+			`export /* for clients */ message M { local enum E { A = 0; } string key = 1; E local = 2; } ` + service},
+		"edition 2026": {"p/kv/kv.proto": `edition = "2026"; export ` + message + service},
+		"a field named like its type": {"p/kv/kv.proto": proto3 + `enum Err { OK = 0; } message entry {} ` +
+			`message M { string key = 1; Err Err = 2; repeated entry entry = 3; } ` + service},
+		"an import by the path of its module": {
+			"p/kv/kv.proto": proto3 + `import "example.com/team/store/types/m.proto"; ` + service, "p/types/m.proto": proto3 + message,
+			"p/kv/m.proto": proto3 + "message Other {}",
+		},
+		"an import with the name of its importer": {"p/kv/kv.proto": proto3 + `import "kv.proto"; ` + service, "p/kv.proto": proto3 + message},
+		"one file under two names": {
+			"p/kv/kv.proto": proto3 + `import "m.proto"; import "a.proto"; ` + service,
+			"p/kv/a.proto":  proto3 + `import "store/kv/m.proto"; message A { M m = 1; }`, "p/kv/m.proto": proto3 + message,
+		},
+		"a missing import that ends like an invalid file": {
+			"p/kv/kv.proto": proto3 + `import "google/api/http.proto"; ` + message + service, "p/http.proto": "no schema",
+		},
+		"a type from a missing import that no method needs": {"p/kv/kv.proto": proto3 + `import "google/rpc/status.proto"; ` +
+			`message Event { google.rpc.Status status = 1; map<string, google.rpc.Status> more = 2; } ` + message + service},
+		"a type behind a missing public import": {
+			"p/kv/kv.proto": proto3 + `import "a.proto"; message Event { Gone gone = 1; } ` + message + service,
+			"p/kv/a.proto":  proto3 + `import public "gone.proto";`,
+		},
+		"Latin-1": {"p/kv/kv.proto": proto3 + "// Schl\xfcssel\n" + message + service},
+		"Windows": {"p/kv/kv.proto": "\ufeff" + proto3 + "\r\n// a comment\r\n" + message + "\r\n" + service},
 	} {
 		schema, err := readProject(t, files, "p/kv/kv.proto")
+		var get grpc.Method
 		if err == nil {
-			_, err = schema[0].Encode(`{"key":"k"}`)
+			get, err = schema.Find("KV/Get")
+		}
+		if err == nil {
+			_, err = get.Encode(`{"key":"k"}`)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -235,6 +264,70 @@ func TestAnImportMayBeAnotherListedFile(t *testing.T) {
 	}
 	if _, err := readProject(t, files, "a/kv.proto", "b/m.proto"); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAMissingImportRefusesOnlyTheMethodsThatNeedIt(t *testing.T) {
+	schema, err := grpc.ReadFiles(grpctest.Write(t, `import "google/rpc/status.proto";
+		message M {} message Inner { google.rpc.Status status = 1; } message Outer { repeated Inner inner = 1; }
+		service KV { rpc Get(M) returns (M); rpc Deep(M) returns (Outer); rpc Direct(google.rpc.Status) returns (M); }`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := schema.Find("KV/Get"); err != nil {
+		t.Error(err)
+	}
+	for _, name := range []string{"KV/Deep", "KV/Direct"} {
+		want := name + " needs the unknown type google.rpc.Status; these imports were not found, so list their files too: google/rpc/status.proto"
+		if _, err := schema.Find(name); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("for %s, got the error %v", name, err)
+		}
+	}
+}
+
+func TestAnUnknownTypeWithoutAMissingImportIsRefusedAtItsLine(t *testing.T) {
+	_, err := grpc.ReadFiles(grpctest.Write(t, "message M {} message Event { Typo typo = 1; } service KV { rpc Get(M) returns (M); }"))
+
+	if !strings.Contains(fmt.Sprint(err), "kv.proto:3:30: field store.v1.Event.typo: unknown type Typo") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestTheFeaturesOfALaterEditionDecideTheEncoding(t *testing.T) {
+	schema, err := readProject(t, map[string]string{"kv.proto": `edition = "2024"; option features.field_presence = IMPLICIT;
+		message M { int32 implicit = 1; int32 explicit = 2 [features.field_presence = EXPLICIT]; repeated int32 packed = 3; }
+		service KV { rpc Get(M) returns (M); }`}, "kv.proto")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got, err := schema[0].Encode(`{"implicit":0,"explicit":0,"packed":[7]}`); string(got) != "\x10\x00\x1a\x01\x07" {
+		t.Errorf("got %x and the error %v", got, err)
+	}
+}
+
+func TestAFileBeyondTheSizeLimitIsRefused(t *testing.T) {
+	path := grpctest.Write(t, echo)
+	if err := os.Truncate(path, 3<<30); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := grpc.ReadFiles(path); !strings.Contains(fmt.Sprint(err), "larger than 16 MiB") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestReflectionFindsAStoreInThePackageGRPC(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "kv.proto")
+	text := `syntax = "proto3"; package grpc; enum Err { OK = 0; } message M { Err Err = 1; } service KV { rpc Get(M) returns (M); }`
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	schema, err := at(grpctest.Server{Proto: path, Reflection: "v1"}.Start(t)).Reflect(t.Context())
+	if err != nil || len(schema) != 1 {
+		t.Errorf("got %d methods and the error %v", len(schema), err)
 	}
 }
 

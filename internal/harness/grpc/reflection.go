@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/bufbuild/protocompile/parser"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -57,17 +58,8 @@ func (r reflection) schema(ctx context.Context) (schema Schema, err error) {
 	}
 	slices.Sort(services)
 
-	l := linker{
-		read: func(name string) (*descriptorpb.FileDescriptorProto, error) { return r.files[name], nil },
-		locate: func(name, _ string) string {
-			if r.files[name] == nil { // a server need not send the imports with a file
-				name, _ = r.fetch(ctx, fileByName, name) // the linker reports a type that is missing then
-			}
-			return name
-		},
-	}
 	for _, service := range services {
-		if strings.HasPrefix(service, "grpc.") { // reflection itself, and health checks
+		if standardService.MatchString(service) {
 			continue
 		}
 
@@ -75,14 +67,18 @@ func (r reflection) schema(ctx context.Context) (schema Schema, err error) {
 		if err != nil {
 			return nil, err
 		}
+		l := newLinker(reflectedFiles{r, ctx})
 		file, err := l.link(name)
 		if err != nil {
 			return nil, fmt.Errorf("reflection: %w", err)
 		}
-		schema = schema.with(file)
+		schema = schema.with(l.methodsOf(file))
 	}
 	return schema, nil
 }
+
+// standardService matches the services that gRPC itself defines. A store may have its own in the package grpc.
+var standardService = regexp.MustCompile(`^grpc\.(reflection|health|channelz)\.v1`)
 
 // fetch keeps the files in a reply, and returns the name of the first, which is the one that was asked for.
 func (r reflection) fetch(ctx context.Context, question protowire.Number, text string) (name string, err error) {
@@ -138,3 +134,25 @@ func valuesAt(message []byte, field protowire.Number) (values [][]byte) {
 		message = message[length:]
 	}
 }
+
+// reflectedFiles is the source of a server's files for one call of Reflect.
+type reflectedFiles struct {
+	reflection
+	ctx context.Context
+}
+
+func (r reflectedFiles) read(name string) (parser.Result, error) {
+	return parser.ResultWithoutAST(proto.CloneOf(r.files[name])), nil // a linker changes what it reads
+}
+
+func (r reflectedFiles) locate(name, _ string) []candidate {
+	if r.files[name] == nil { // a server need not send the imports with a file
+		var err error
+		if name, err = r.fetch(r.ctx, fileByName, name); err != nil {
+			return nil // Find reports a method that needs it
+		}
+	}
+	return []candidate{{path: name, isExact: true}}
+}
+
+func (reflectedFiles) identity(name string) string { return name }

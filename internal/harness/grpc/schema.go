@@ -22,17 +22,17 @@ import (
 type Schema []Method
 
 // Method is a method of a service.
-type Method struct{ protoreflect.MethodDescriptor }
+type Method struct {
+	protoreflect.MethodDescriptor
+
+	incomplete error // its request or reply needs an import that is missing
+}
 
 // with adds the methods of a file. A project may have several copies of one.
-func (s Schema) with(file protoreflect.FileDescriptor) Schema {
-	for i := range file.Services().Len() {
-		methods := file.Services().Get(i).Methods()
-		for j := range methods.Len() {
-			m := Method{methods.Get(j)}
-			if !slices.ContainsFunc(s, func(other Method) bool { return other.FullName() == m.FullName() }) {
-				s = append(s, m)
-			}
+func (s Schema) with(methods []Method) Schema {
+	for _, m := range methods {
+		if !slices.ContainsFunc(s, func(other Method) bool { return other.FullName() == m.FullName() }) {
+			s = append(s, m)
 		}
 	}
 	return s
@@ -69,7 +69,7 @@ func (s Schema) Find(name string) (Method, error) {
 	case !found[0].IsUnary():
 		return Method{}, fmt.Errorf("%s is a streaming method, but the lab makes only unary calls; use another method, or a client program", name)
 	}
-	return found[0], nil
+	return found[0], found[0].incomplete
 }
 
 // IsUnary reports whether the method takes one message and returns one.

@@ -13,6 +13,7 @@ import (
 	"raftlab/internal/harness/grpc"
 	"raftlab/internal/harness/grpc/guess"
 	"raftlab/internal/sets"
+	"raftlab/internal/text/plaintext"
 	"raftlab/linearizability"
 )
 
@@ -88,8 +89,8 @@ func readProtos(dir string, paths []string) (found protoFiles) {
 		schema, err := grpc.ReadFiles(path)
 		if err != nil && !errors.Is(err, grpc.ErrNoService) {
 			found.invalid = append(found.invalid, err)
-			text, _ := os.ReadFile(path) // err has the reason
-			if rpcLine.Match(text) {
+			text, _ := plaintext.ReadFile(path) // err has the reason
+			if rpcLine.MatchString(text) {
 				unreadServices = append(unreadServices, relative)
 			}
 		}
