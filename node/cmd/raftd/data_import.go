@@ -2,18 +2,23 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 
 	"raftlab/internal/text/plaintext"
 	"raftlab/node/client"
-	"raftlab/node/internal/kv"
 )
 
 // importKeys executes raftd import. It checks the whole export before it writes the first key.
 func importKeys(s *session) error {
 	s.printsJSON()
-	var keys export
+
+	// By default, garbage may take as much memory as the export. Collections are cheap here, because its batches have no pointers.
+	defer debug.SetGCPercent(debug.SetGCPercent(25))
+
+	var keys *export
 	s.prepare = func() (err error) {
 		keys, err = readExport(s.operands)
 		if err != nil {
@@ -23,72 +28,58 @@ func importKeys(s *session) error {
 	}
 
 	return s.request("FILE", 0, 1, func(context.Context) error {
-		for rest := keys.entries; len(rest) > 0; {
-			batch := firstBatch(rest)
+		imported := 0
+		for i := range keys.batches {
+			batch := keys.batch(i)
 			err := s.writeBatch(batch)
-			if err != nil && len(rest) == len(keys.entries) {
+			if err != nil && imported == 0 {
 				return err
 			}
 			if err != nil {
 				return fmt.Errorf("imported the first %d of %d keys, and it is safe to repeat the import; the request for the next ones failed: %w",
-					len(keys.entries)-len(rest), len(keys.entries), s.explain(err))
+					imported, keys.keys, s.explain(err))
 			}
-			rest = rest[len(batch):]
+			imported += len(batch)
 		}
 
+		if keys.keys+keys.locks == 0 {
+			s.warn(errors.New("the input is empty: either the tree has no keys, or raftd list never ran or was killed"))
+		}
 		if keys.locks > 0 {
 			s.warn(fmt.Errorf("skipped the keys of locks and elections (%d), because only their holders can take them", keys.locks))
 		}
 		if s.json {
-			return printJSON(s.stdout, map[string]int{"imported": len(keys.entries), "skipped_locks": keys.locks})
+			return printJSON(s.stdout, map[string]int{"imported": imported, "skipped_locks": keys.locks})
 		}
-		_, err := fmt.Fprintln(s.stdout, len(keys.entries))
+		_, err := fmt.Fprintln(s.stdout, imported)
 		return err
 	})
 }
 
 // readExport reads the file in the operands, or the standard input.
-func readExport(operands []string) (export, error) {
+func readExport(operands []string) (*export, error) {
 	file := os.Stdin
 	if len(operands) > 0 && operands[0] != "-" {
 		var err error
 		file, err = os.Open(operands[0])
 		if err != nil {
-			return export{}, err
+			return nil, err
 		}
 		defer file.Close()
 	}
 	if isTerminal(file) {
-		return export{}, misused("raftd import requires the output of raftd list --json, as a FILE or on stdin")
+		return nil, misused("raftd import requires the output of raftd list --json, as a FILE or on stdin")
 	}
 
-	text, err := plaintext.Reader{}.Read(file)
+	text, err := plaintext.Stream(file)
 	if err != nil {
-		return export{}, fmt.Errorf("%s: %w", file.Name(), err)
+		return nil, fmt.Errorf("%s: %w", file.Name(), err)
 	}
 	keys, err := parseExport(text)
 	if err != nil {
-		return export{}, fmt.Errorf("%s: %w", file.Name(), err)
+		return nil, fmt.Errorf("%s: %w", file.Name(), err)
 	}
 	return keys, nil
-}
-
-// firstBatch returns the first entries that fit into one transaction, and at least one.
-func firstBatch(entries []client.Entry) []client.Entry {
-	const (
-		fieldBytes  = 128 // of an operation, beside its key and its value
-		escapeBytes = len(`\u0000`)
-	)
-
-	entries = entries[:min(len(entries), kv.TxnStepsMax)]
-	bytes := 0
-	for i, e := range entries {
-		bytes += fieldBytes + len(e.Key)*escapeBytes + len(e.Value.Data)*4/3
-		if bytes > kv.ValueBytesMax/2 {
-			return entries[:max(i, 1)]
-		}
-	}
-	return entries
 }
 
 // writeBatch has the whole --timeout for itself.

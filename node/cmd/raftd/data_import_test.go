@@ -4,16 +4,23 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/text/encoding/unicode"
 
+	"raftlab/internal/testenv"
 	"raftlab/internal/text/plaintext"
 	"raftlab/node/client"
 	"raftlab/node/internal/kv"
@@ -59,7 +66,7 @@ func TestAnImportedExportListsLikeTheOriginalWithoutItsLocks(t *testing.T) {
 	if report != `{"imported":143,"skipped_locks":1}`+"\n" {
 		t.Errorf("the import printed %s", report)
 	}
-	changing := regexp.MustCompile(`,"(version|expires_in_ms)":\d+`)
+	changing := regexp.MustCompile(`,"(version|expires_in_ms)":\d+|,"export":"\w+"`)
 	got := succeed(t, to, "list", "--json")
 	if changing.ReplaceAllString(got, "") != changing.ReplaceAllString(want, "") {
 		t.Errorf("the imported keys differ from the original ones: %d bytes instead of %d", len(got), len(want))
@@ -109,8 +116,11 @@ func TestAnExportIsTheSameHoweverItWasSaved(t *testing.T) {
 		"from an older node": strings.Replace(lines, `"ttl_ms":5000,"expires_in_ms":1`, `"expires_in_ms":5000`, 1),
 	} {
 		got, err := readExport([]string{saved(t, text)})
-		if err != nil || !reflect.DeepEqual(got.entries, want) {
-			t.Errorf("%s: got %+v and the error %v", name, got.entries, err)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if !reflect.DeepEqual(got.batch(0), want) {
+			t.Errorf("%s: got %+v", name, got.batch(0))
 		}
 	}
 }
@@ -130,7 +140,7 @@ func TestABadExportIsRefusedWithItsLineBeforeAnyRequest(t *testing.T) {
 		`{"value":""}`:                          "1 to 512 bytes",
 		`{"key":"a","value":"2"}`:               "also in line 1",
 		`{"key":"b","value":"","ttl_ms":5}`:     "ttl_ms must be between",
-		"{\"key\":\"b\",\"value\":\"caf\xe9\"}": "not valid UTF-8",
+		"{\"key\":\"b\",\"value\":\"caf\xe9\"}": "invalid UTF-8",
 
 		`{"key":"b","value":"","content_type":"text/csv"}`:                      "content_type must be",
 		`{"key":"b","value":"{","content_type":"application/json"}`:             "not valid JSON",
@@ -155,7 +165,113 @@ func TestAnExportMayBeLargerThanAFileWithSettings(t *testing.T) {
 	}
 
 	keys, err := readExport([]string{saved(t, text.String())})
-	if err != nil || len(keys.entries) != count {
-		t.Errorf("got %d of %d keys, and the error %v", len(keys.entries), count, err)
+	if err != nil || keys.keys != count {
+		t.Errorf("got the error %v, or not all %d keys", err, count)
+	}
+}
+
+func TestADamagedFileIsRefused(t *testing.T) {
+	const line = `{"key":"a","value":"1"}` + "\n"
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	fmt.Fprint(packer, line)
+	packer.Close()
+	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(line) // valid UTF-8 can always be encoded
+
+	for text, want := range map[string]string{
+		packed.String()[:packed.Len()-4]:              "damaged or cut off",
+		strings.Replace(wide, "1\x00", "\x00\xd8", 1): "no character in UTF-16",
+		`"` + strings.Repeat("x", 2*objectBytesMax):   "larger than 8 MiB",
+	} {
+		_, err := readExport([]string{saved(t, text)})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
+		}
+	}
+}
+
+func TestNoPartOfAnExportIsImported(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	for _, key := range []string{"a", "b", "c"} {
+		m.put(key, "v")
+	}
+	whole := strings.TrimSpace(succeed(t, m, "list", "--json"))
+
+	for length := 1; length <= len(whole); length++ {
+		_, err := parseExport(strings.NewReader(whole[:length]))
+		if isWhole := length == len(whole); (err == nil) != isWhole {
+			t.Errorf("the first %d of %d bytes give the error %v", length, len(whole), err)
+		}
+	}
+}
+
+func TestTheExportOfATreeOfAnySizeIsImportedAndHasOneLineForEachKey(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	for keys := range 4 {
+		text := succeed(t, m, "list", "--json")
+		report := succeed(t, m, "import", saved(t, text))
+		if report != fmt.Sprintln(keys) || strings.Count(text, "\n") != keys || strings.Count(text, `{"key":`) != keys {
+			t.Errorf("%d keys are exported as %q, and the import prints %q", keys, text, report)
+		}
+		m.put(fmt.Sprint(keys), "v")
+	}
+}
+
+func TestAnExportThatFailsBeforeItsFirstKeyIsNoEmptyTree(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"--json --timeout 10ms", "--unknown --json", "--json a b"} {
+		var text strings.Builder
+		run(append([]string{"list", "--nodes", freeAddress(t)}, strings.Fields(line)...), &text, io.Discard)
+
+		_, err := parseExport(strings.NewReader(text.String()))
+		if err == nil || !strings.Contains(err.Error(), "the export failed") {
+			t.Errorf("raftd list %s prints %q, for which the import has the error %v", line, &text, err)
+		}
+	}
+}
+
+func TestAnExportThatASignalEndsIsNoEmptyTree(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	asked := make(chan struct{}, 100)
+	hung := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		asked <- struct{}{}
+		<-r.Context().Done()
+	}))
+	defer hung.Close()
+
+	var text strings.Builder
+	list := exec.CommandContext(t.Context(), program(t), "list", "--json", "--timeout", "1m", "--nodes", hung.URL)
+	list.Stdout = &text
+	err := list.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-asked
+	_ = list.Process.Signal(syscall.SIGTERM) // the checks below notice a failure
+	ended := list.Wait()
+
+	_, err = parseExport(strings.NewReader(text.String()))
+	if err == nil || !strings.Contains(err.Error(), "signal") || list.ProcessState.Exited() {
+		t.Errorf("raftd list ended with %v and printed %q, for which the import has the error %v", ended, &text, err)
+	}
+}
+
+func TestAParsedExportIsSmallerThanItsText(t *testing.T) {
+	for _, valueBytes := range []int{1, 1000} {
+		var text strings.Builder
+		for i := 0; text.Len() < 1<<20; i++ {
+			fmt.Fprintf(&text, `{"key":"k%d","version":%[1]d,"content_type":"text/plain","value":"%s"}`+"\n", i, strings.Repeat("x", valueBytes))
+		}
+		keys, err := parseExport(strings.NewReader(text.String()))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if size := len(slices.Concat(keys.batches...)); size > text.Len() {
+			t.Errorf("with values of %d bytes, a text of %d bytes takes %d", valueBytes, text.Len(), size)
+		}
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftlab/node/client"
@@ -14,7 +16,20 @@ func listKeys(s *session) error {
 	s.printsJSON()
 	count := s.flags.Bool("count", false, "print only the number of keys")
 	delimiter := s.flags.String("delimiter", "", "list one level of a tree: keys that continue past this `text`, such as /, collapse into one prefix")
-	return s.request("PREFIX", 0, 1, func(ctx context.Context) error {
+
+	output := &exportWriter{to: s.stdout}
+	isExport := func() bool { return s.json && !*count && *delimiter == "" }
+	stop := func() {}
+	defer func() { stop() }()
+	s.prepare = func() error {
+		if isExport() {
+			s.stdout = output
+			stop = output.failOnSignal()
+		}
+		return nil
+	}
+
+	err := s.request("PREFIX", 0, 1, func(ctx context.Context) error {
 		if *count && *delimiter != "" {
 			return misused("--count counts keys at all levels, so it can't be combined with --delimiter")
 		}
@@ -33,6 +48,12 @@ func listKeys(s *session) error {
 
 		return s.printTree(*delimiter)
 	})
+
+	s.json = s.json || slices.Contains(s.args, "--json") // it may follow an invalid flag
+	if err != nil && !errors.Is(err, flag.ErrHelp) && isExport() {
+		output.fail(err.Error())
+	}
+	return err
 }
 
 // refusePattern returns an error for a prefix such as app/*, if it has no key and app/ has some. The tree would look empty.
@@ -78,6 +99,7 @@ func (s *session) printTree(delimiter string) error {
 // printListing reports whether it has printed anything.
 func (s *session) printListing(o client.ListOptions) (printed bool, err error) {
 	var lines bytes.Buffer // its writes never fail
+	var held *exportLine   // printed when it is known whether another key follows
 	for e, err := range s.client.ListWith(s.ctx, o) {
 		switch {
 		case err != nil:
@@ -86,8 +108,13 @@ func (s *session) printListing(o client.ListOptions) (printed bool, err error) {
 			fmt.Fprintln(&lines, word(e.Key))
 		case e.IsPrefix:
 			_ = printJSON(&lines, map[string]string{"prefix": e.Key})
-		default:
+		case o.Delimiter != "":
 			_ = printJSON(&lines, show(e.Key, e.Value))
+		case held == nil:
+			held = &exportLine{shown: show(e.Key, e.Value), Export: exportFirst}
+		default:
+			_ = printJSON(&lines, held)
+			held = &exportLine{shown: show(e.Key, e.Value)}
 		}
 
 		if lines.Len() >= heldBackBytes || printed && lines.Len() >= pieceBytes {
@@ -97,6 +124,15 @@ func (s *session) printListing(o client.ListOptions) (printed bool, err error) {
 				return printed, err
 			}
 		}
+	}
+
+	switch {
+	case held == nil:
+	case held.Export == exportFirst: // the only key
+		_ = printJSON(&lines, held.shown)
+	default:
+		held.Export = exportLast
+		_ = printJSON(&lines, held)
 	}
 
 	_, err = lines.WriteTo(s.stdout)

@@ -1,14 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/gob"
 	"encoding/json"
-	"encoding/json/jsontext"
-	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -18,79 +18,122 @@ import (
 	"raftlab/node/internal/kv"
 )
 
-// export is the output of raftd list --json.
-type export struct {
-	entries []client.Entry
-	locks   int // keys of locks, which are not in entries: their tokens are versions of another log, and nobody would hold them
+// An export is the output of raftd list --json. It shows whether it is complete without a line of its own for that, which programs would
+// take for a key: the first and the last of several keys have a mark. An export without marks has one key or none, or is from 0.4.0.
+// An export that fails before its first key consists of the reason.
+
+// exportLine is an object of an export.
+type exportLine struct {
+	shown
+	Export string `json:"export,omitempty"` // one of the marks below, or empty
+	Error  string `json:"error,omitempty"`  // with exportFailed
 }
 
-// parseExport reads a sequence of objects, in any layout. An array of them, as jq --slurp prints it, counts like its elements.
-func parseExport(text string) (export, error) {
-	var keys export
-	decoder := jsontext.NewDecoder(strings.NewReader(text))
-	offsets := map[string]int64{} // by key: where its object ends
-	lineAt := func(offset int64) int { return 1 + strings.Count(text[:offset], "\n") }
+const (
+	exportFirst  = "first"
+	exportLast   = "last"
+	exportFailed = "failed"
+)
+
+// export is a complete export whose keys are all valid. It needs less memory than its text.
+type export struct {
+	batches [][]byte // each is a []client.Entry that fits into one request, in gob: an Entry is larger than most keys
+	keys    int      // in the batches
+	locks   int      // keys of locks, which are in no batch: their tokens are versions of another log, and nobody would hold them
+
+	open      []client.Entry // the next batch
+	openBytes int            // of its request
+}
+
+// parseExport reads one export, or several that follow each other.
+func parseExport(text io.Reader) (*export, error) {
+	keys := new(export)
+	reader := newExportReader(text)
+	lines := map[[12]byte]int32{} // by the hash of a key, which may have 512 bytes
+	unfinished := 0               // exports with a first key and no last one
 
 	for {
-		s, err := nextKey(decoder)
+		line, err := reader.next()
 		if err == io.EOF {
-			return keys, nil
+			break
 		}
 		if err != nil {
-			offset, problem := locateProblem(err)
-			return export{}, fmt.Errorf("line %d: %s", lineAt(offset), problem)
+			return nil, err
 		}
 
-		end := decoder.InputOffset()
-		value, err := s.stored()
-		if err != nil {
-			return export{}, fmt.Errorf("line %d: key %.80q: %w", lineAt(end), s.Key, err)
+		switch {
+		case line.Export == exportFailed || line.Error != "":
+			return nil, fmt.Errorf("the export failed with the error %.500q", line.Error)
+		case line.Export == exportFirst:
+			unfinished++
+		case line.Export == exportLast:
+			unfinished--
 		}
-		earlier, isRepeated := offsets[s.Key]
+
+		value, err := line.stored()
+		if err != nil {
+			return nil, fmt.Errorf("line %d: key %.80q: %w", reader.line(), line.Key, err)
+		}
+		sum := sha256.Sum256([]byte(line.Key))
+		earlier, isRepeated := lines[[12]byte(sum[:])]
 		if isRepeated {
-			return export{}, fmt.Errorf("line %d: key %q is also in line %d; remove one of them", lineAt(end), s.Key, lineAt(earlier))
+			return nil, fmt.Errorf("line %d: key %q is also in line %d; remove one of them", reader.line(), line.Key, earlier)
 		}
-		offsets[s.Key] = end
+		lines[[12]byte(sum[:])] = int32(reader.line())
 
-		if s.Lock {
+		if line.Lock {
 			keys.locks++
 		} else {
-			keys.entries = append(keys.entries, client.Entry{Key: s.Key, Value: value})
+			keys.add(client.Entry{Key: line.Key, Value: value})
 		}
 	}
+
+	if unfinished > 0 {
+		return nil, fmt.Errorf("the export is incomplete: it ends after %d keys, without the one that has \"export\":%q. "+
+			"Export again, or if you removed keys on purpose, pass the rest through jq 'del(.export)'", len(lines), exportLast)
+	}
+	keys.closeBatch()
+	return keys, nil
 }
 
-// nextKey returns io.EOF only after a complete object or array.
-func nextKey(decoder *jsontext.Decoder) (s shown, err error) {
-	for decoder.PeekKind() == jsontext.KindBeginArray || decoder.PeekKind() == jsontext.KindEndArray {
-		_, err = decoder.ReadToken()
-		if err != nil {
-			return s, err
-		}
+// add appends an entry to the next batch, which has at least one.
+func (e *export) add(entry client.Entry) {
+	const (
+		fieldBytes  = 128 // of an operation, beside its key and its value
+		escapeBytes = len(`\u0000`)
+	)
+
+	size := fieldBytes + len(entry.Key)*escapeBytes + len(entry.Value.Data)*4/3
+	if len(e.open) == kv.TxnStepsMax || e.openBytes+size > kv.ValueBytesMax/2 {
+		e.closeBatch()
 	}
-	err = jsonv2.UnmarshalDecode(decoder, &s, jsonv2.RejectUnknownMembers(true))
-	return s, err
+	e.open = append(e.open, entry)
+	e.openBytes += size
+	e.keys++
 }
 
-// locateProblem explains an error of the JSON decoder.
-func locateProblem(err error) (offset int64, problem string) {
-	const expected = "expected the output of raftd list --json, without --count or --delimiter"
-
-	syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
-	meaning, isMeaning := errors.AsType[*jsonv2.SemanticError](err)
-	switch {
-	case isSyntax && errors.Is(err, io.ErrUnexpectedEOF):
-		return syntax.ByteOffset, "the export is cut off"
-	case isSyntax:
-		return syntax.ByteOffset, fmt.Sprintf("%v; %s", syntax.Err, expected)
-	case isMeaning && errors.Is(err, jsonv2.ErrUnknownName):
-		return meaning.ByteOffset, fmt.Sprintf("unknown field %.80q; %s", meaning.JSONPointer.LastToken(), expected)
-	case isMeaning && meaning.GoType != reflect.TypeFor[shown]():
-		return meaning.ByteOffset, fmt.Sprintf("the field %q has an invalid type or value; %s", meaning.JSONPointer.LastToken(), expected)
-	case isMeaning:
-		return meaning.ByteOffset, "not a JSON object; " + expected
+func (e *export) closeBatch() {
+	if len(e.open) == 0 {
+		return
 	}
-	return 0, err.Error()
+
+	var encoded bytes.Buffer
+	err := gob.NewEncoder(&encoded).Encode(e.open)
+	if err != nil {
+		panic(fmt.Sprintf("encode a batch: %v", err)) // impossible for this type
+	}
+	e.batches = append(e.batches, bytes.Clone(encoded.Bytes()))
+	e.open = e.open[:0]
+	e.openBytes = 0
+}
+
+// batch returns the entries of a batch.
+func (e *export) batch(i int) (entries []client.Entry) {
+	err := gob.NewDecoder(bytes.NewReader(e.batches[i])).Decode(&entries)
+	if err != nil {
+		panic(fmt.Sprintf("decode a batch: %v", err)) // impossible, because closeBatch has encoded it
+	}
+	return entries
 }
 
 var contentTypes = []string{"text/plain", "application/json", "application/octet-stream"}
