@@ -61,7 +61,7 @@ func TestRunDirectoriesHaveUniqueNamesAndLinksToTheLatest(t *testing.T) {
 }
 
 // clientPackages are raftd's Go client and the definitions that it shares with the server.
-var clientPackages = []string{"client", "internal/lockqueue", "internal/putbatch", "internal/sharedwatch", "internal/timeout"}
+var clientPackages = []string{"client", "internal/lockqueue", "internal/mergedread", "internal/sharedwatch", "internal/timeout"}
 
 // Package harness must not import a Docker client, so that programs that use package harness do not depend on Docker.
 // Package harness must not import raftd either, because it tests any store. The agent, which injects faults in containers,

@@ -28,9 +28,6 @@ type answer struct {
 // too. A proxy may remove the ETag, as Envoy does when it compresses a reply (envoy#35152).
 func (a *answer) writtenVersion() (Version, error) {
 	version := cmp.Or(versionOf(a.header.Get("Etag")), versionOf(a.header.Get("Raft-Index")))
-	if a.merged != nil {
-		version = a.merged.Version
-	}
 	if version == 0 {
 		return 0, &Error{Status: a.status, Code: versionLost, Unknown: true,
 			Message: "the response has no version; configure proxies to pass the ETag and Raft-Index headers through"}

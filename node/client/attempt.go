@@ -33,8 +33,8 @@ type call struct {
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
 
-	merger   *merger // if not nil, an attempt can share its request with other calls
-	storeKey string  // the key in the path, for the merger
+	storeKey string // a key that the call needs the right to read; empty if it needs all keys
+	mayMerge bool   // the call is a Get of storeKey
 
 	firstNode *uint32 // if not nil, the first attempt goes to this node instead of Client.next
 
@@ -94,7 +94,6 @@ func (c *Client) sendWrite(ctx context.Context, w *call) (*answer, error) {
 // Idempotency-Since, so the cluster would not recognise it for ever, and no other attempt may take effect beside it. If its outcome is
 // unknown, the later attempts therefore have the oldest index, which the cluster has already forgotten: they can only fetch the stored answer.
 func (c *Client) attemptOvertaken(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
-	w.merger = nil // it would send the write again by itself after an unclear answer
 	w.since = 0
 	defer func() { w.since = 1 }()
 	return c.attempt(ctx, node, w, patience)
@@ -110,11 +109,14 @@ const indexAgeMax = time.Second
 // After a refused token, the write will probably fail. It then goes only to nodes, because another program would make its outcome unknown.
 func (c *Client) attemptWrite(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
 	if at := c.seenAt.Load(); at == nil || time.Since(*at) > indexAgeMax || w.tokenRefused {
-		a, _, err = c.attempt(ctx, node, &call{method: http.MethodGet, path: "/v1/kv", query: url.Values{"limit": {"1"}}}, patience)
+		a, _, err = c.attempt(ctx, node, w.indexRead(), patience)
 		if err != nil || a.status >= 500 || a.status == http.StatusTemporaryRedirect {
 			return a, 0, err
 		}
-		if a.refusesCaller() || w.tokenRefused && !a.fromNode() {
+
+		// After 403, the write goes to the node all the same, because only its own refusal names the right that it lacks.
+		isUnauthorized := a.fromNode() && a.status == http.StatusUnauthorized
+		if isUnauthorized || w.tokenRefused && !a.fromNode() {
 			return a, 0, nil
 		}
 	}
@@ -123,6 +125,12 @@ func (c *Client) attemptWrite(ctx context.Context, node int, w *call, patience t
 		return c.attemptOvertaken(ctx, node, w, patience)
 	}
 	return c.attempt(ctx, node, w, patience)
+}
+
+// indexRead returns a read that tells a write the current index, and costs the cluster nothing else. It names a key of the write, because
+// the right to write a key includes the right to read it. Its condition keeps the value out of the reply.
+func (w *call) indexRead() *call {
+	return &call{method: http.MethodGet, path: keyPath(cmp.Or(w.storeKey, "any")), header: http.Header{"If-None-Match": {"*"}}}
 }
 
 // retry sends a request, and repeats it until an answer is final or the context ends.
@@ -316,8 +324,8 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 //
 // The attempt ends when the node has been silent for the time `patience`; but see awaitReady.
 func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
-	if w.merger != nil {
-		return w.merger.attempt(ctx, c, node, w, patience)
+	if w.mayMerge {
+		return c.reads.attempt(ctx, c, node, w, patience)
 	}
 	return c.attemptAlone(ctx, node, w, patience)
 }
@@ -393,7 +401,7 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 		w.upload.track(request)
 	}
 
-	w.setHeaders(request.Header.Set)
+	w.setHeaders(request.Header)
 	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
@@ -405,21 +413,19 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 }
 
 // setHeaders sets the headers that belong to the call, and not to the client.
-func (w *call) setHeaders(set func(name, value string)) {
-	for name, values := range w.header {
-		set(name, values[0])
-	}
+func (w *call) setHeaders(h http.Header) {
+	maps.Copy(h, w.header)
 	if w.key != "" {
-		set("Idempotency-Key", w.key)
+		h.Set("Idempotency-Key", w.key)
 	}
 	if w.since != 0 {
-		set("Idempotency-Since", strconv.FormatUint(w.since, 10))
+		h.Set("Idempotency-Since", strconv.FormatUint(w.since, 10))
 	}
 	if w.contentType != "" {
-		set("Content-Type", w.contentType)
+		h.Set("Content-Type", w.contentType)
 	}
 	for _, condition := range w.conditions {
-		set(condition.header, condition.value)
+		h.Set(condition.header, condition.value)
 	}
 }
 

@@ -92,7 +92,8 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 			}
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				mu.Lock()
-				if !strings.HasSuffix(r.URL.Path, name) { // the last attempt of an earlier try can arrive after its timeout
+				isLate := !strings.HasSuffix(r.URL.Path, name) // the last attempt of an earlier try can arrive after its timeout
+				if isLate || r.Method == http.MethodGet {
 					mu.Unlock()
 					return
 				}

@@ -9,7 +9,8 @@
 //
 // Each write has an idempotency key, so it takes effect once even if the client sends it several times.
 //
-// Use one Client for all goroutines. Concurrent calls of Get and Put then share requests, for which a call waits at most 2 ms.
+// Use one Client for all goroutines. Concurrent calls of Get then share requests, for which a call waits at most 2 ms. A value above 4 KiB
+// may cost its own reader a second round trip, and delays no other.
 //
 // If a write returns an error, OutcomeOf says whether the write certainly failed, or may have taken effect. The client repeats a
 // write until it gets an answer or the context ends, so an unknown outcome is rare. If the disk or the memory of the cluster stays full for
@@ -23,12 +24,7 @@
 // /readyz. A lock holds while writes need less than a third of its TTL. An upload needs a link of about 16 KiB/s, because a node waits a
 // minute at most. A write that gets disk_full or memory_full fails with this reason after 3 s, or before its deadline. Close ends the
 // leases of a client; their keys expire. A client renews up to 8,192 leases in each round trip, 128 in a request (fewer with names above 80
-// bytes), and connects 128 watches at a time.
-//
-// # Rights
-//
-// Before a write, the Go client lists the first of all keys, to learn an index. Without the right, this one request gets its forbidden with
-// the status 400 and a Raft-Index.
+// bytes), and connects 128 watches at a time. Half a second after a burst of calls, it has at most 64 idle connections to each node.
 package client
 
 import (
@@ -98,7 +94,7 @@ type Client struct {
 	holderWatches chan struct{} // has an element for each holder that watches its key
 	connecting    chan struct{} // has an element for each watch that waits for the headers of its reply
 
-	reads, puts *merger
+	reads *merger
 
 	renewals   renewals
 	probes     sharedProbes
@@ -109,10 +105,6 @@ type Client struct {
 
 // attemptMax is the longest timeout that a node accepts for a request.
 const attemptMax = time.Minute
-
-// idleConnectionsMax is the number of connections to each node that the client keeps for later requests: as many as a node serves
-// at a time, so that a client with many goroutines reuses each one.
-const idleConnectionsMax = 4096
 
 // New returns a Client. The Client opens no connection before its first request.
 func New(config Config) (*Client, error) {
@@ -158,12 +150,11 @@ func New(config Config) (*Client, error) {
 	c.connecting = make(chan struct{}, connectingMax)
 	c.renewals.turns = make(chan struct{}, renewalTurnsMax)
 	c.probes.latest = map[probeTarget]*sharedProbe{}
-	c.reads = newReads()
-	c.puts = newPuts()
-	c.shares.current = map[int]*share{}
+	c.reads = newMerger()
+	c.shares.current = map[shareKey]*share{}
 
 	transport := &http.Transport{
-		DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: idleConnectionsMax, IdleConnTimeout: 30 * time.Second,
+		DialContext: config.Dial, TLSClientConfig: config.TLS,
 		DisableCompression: true, // see decoded
 	}
 	if config.CurrentTLS != nil {
@@ -173,7 +164,7 @@ func New(config Config) (*Client, error) {
 		c.scheme = "https"
 	}
 	c.http = &http.Client{
-		Transport:     transport,
+		Transport:     newConnections(transport),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, nil
@@ -224,14 +215,14 @@ type Value struct {
 
 // storedValue is a key with its value in a reply.
 type storedValue struct {
-	Key         string
-	Version     Version
-	ContentType string `json:"content_type"`
-	TTL         int64  `json:"ttl_ms"`
-	ExpiresIn   int64  `json:"expires_in_ms"`
-	Lock        bool
-	Value       *string
-	Base64      []byte
+	Key         string  `json:"key"`
+	Version     Version `json:"version"`
+	ContentType string  `json:"content_type"`
+	TTL         int64   `json:"ttl_ms"`
+	ExpiresIn   int64   `json:"expires_in_ms"`
+	Lock        bool    `json:"lock"`
+	Value       *string `json:"value"`
+	Base64      []byte  `json:"base64"`
 }
 
 func (s *storedValue) value() Value {
@@ -250,7 +241,7 @@ type Version uint64
 
 // Get reads a key. Get is linearizable: it sees every write that was acknowledged before the call.
 func (c *Client) Get(ctx context.Context, key string) (Value, error) {
-	a, err := c.retry(ctx, &call{method: http.MethodGet, path: keyPath(key), merger: c.reads, storeKey: key})
+	a, err := c.retry(ctx, &call{method: http.MethodGet, path: keyPath(key), storeKey: key, mayMerge: true})
 	if err != nil {
 		return Value{}, err
 	}
@@ -258,6 +249,7 @@ func (c *Client) Get(ctx context.Context, key string) (Value, error) {
 	if v.Version == 0 {
 		return Value{}, noVersion(key)
 	}
+	c.reads.noteValue(v.Data)
 	return v, nil
 }
 
@@ -280,9 +272,7 @@ func IfAbsent() Condition { return Condition{header: "If-None-Match", value: "*"
 // The default content type is application/octet-stream; with application/json the data must be valid JSON, and loses a byte order
 // mark. After an error, OutcomeOf tells whether the write took effect.
 func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Condition) (Version, error) {
-	w := &call{method: http.MethodPut, path: keyPath(key), body: v.Data, contentType: v.ContentType, conditions: conditions}
-	w.merger = c.puts
-	w.storeKey = key
+	w := &call{method: http.MethodPut, path: keyPath(key), storeKey: key, body: v.Data, contentType: v.ContentType, conditions: conditions}
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}

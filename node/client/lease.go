@@ -117,7 +117,7 @@ func (l *Lease) join(ctx context.Context) error {
 // firstWrite creates the key. Its value has no token, so the version of this write is the token.
 func (l *Lease) firstWrite() *call {
 	return &call{
-		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {l.ttl.String()}},
+		method: http.MethodPut, path: keyPath(l.key), storeKey: l.key, query: url.Values{"ttl": {l.ttl.String()}},
 		body: lockqueue.Encode(0, l.candidate), contentType: "application/json",
 		conditions: []Condition{IfAbsent()}, header: http.Header{lockqueue.HeaderLock: {"true"}},
 	}

@@ -2,46 +2,61 @@ package client
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"math"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/internal/putbatch"
+	"raftlab/node/internal/mergedread"
 )
 
-// An HTTP request costs the client and the node several times more than a small read or write. So while a client has a few calls of Get or
-// Put under way, further ones share a request. Only their attempts are merged: each call judges its own answer and retries by itself, and
-// each write keeps its own idempotency key and log entry.
+// An HTTP request costs the client and the node several times more than a small read. So while a client has a few calls of Get under way,
+// further ones share a request; see package mergedread. It is as linearizable as they are, because it is sent after each of them has begun.
+// Only attempts are merged: each call judges its own answer and retries by itself.
+//
+// Writes are never merged. A node drops a write whose caller has closed its connection, and couldn't if other callers kept it open.
 
 const (
-	// turnsMax is the number of requests of one kind from which further attempts are merged.
+	// turnsMax is the number of running reads from which further attempts are merged.
 	turnsMax = 2
 	// turnWaitMax is how long a merged request waits for one of those to end, so that a slow network costs no second round trip.
 	turnWaitMax = 2 * time.Millisecond
 	// partsMax is the number of operations that fit into a request.
 	partsMax = 128
-	// partBytesMax is the size of a value from which merging gains nothing, because JSON costs more than a request of its own.
-	partBytesMax = 4 << 10
+	// resultFieldsBytes is about the size of a result without its key and its value.
+	resultFieldsBytes = 120
 	// patienceMin is the patience below which an attempt has no time to wait for others.
 	patienceMin = 100 * time.Millisecond
-	// mergePause is how long attempts go alone after a node has refused a merged request, as one before 0.4.0 does with writes.
+	// mergePause is how long attempts go alone after a merged request has failed where a single one might not.
 	mergePause = time.Second
 )
 
-// merger merges the attempts of one kind of call.
+// merger merges the attempts of Get.
 type merger struct {
-	path, list string                         // the route, and the field of its body that has the parts
-	encode     func(*call) any                // returns the part for a call
-	split      func(*answer) ([]answer, bool) // returns the answer to each part, and whether merging has paid off
-
 	turns    chan struct{} // has an element for each request that is under way
 	pausedAt atomic.Pointer[time.Time]
+	// valueBytes is a moving average of the sizes of recent values. A request takes only the parts whose values will probably fit into its
+	// reply, because each omitted one costs its caller a second round trip.
+	valueBytes atomic.Int64
 
 	mu   sync.Mutex
 	open map[peers]*merged // take further parts
+}
+
+func newMerger() *merger {
+	g := &merger{turns: make(chan struct{}, turnsMax), open: map[peers]*merged{}}
+	g.valueBytes.Store(mergedread.ValueBytesMax / 4)
+	return g
+}
+
+// noteValue updates merger.valueBytes. It doesn't matter if a concurrent update is lost.
+func (g *merger) noteValue(data []byte) {
+	size := int64(min(len(data), mergedread.ValueBytesMax))
+	g.valueBytes.Store((15*g.valueBytes.Load() + size) / 16)
 }
 
 // peers are the attempts that may share a request: those at one node, whose patience differs by less than a fifth. The request has the
@@ -59,17 +74,17 @@ type merged struct {
 	waiting int                // calls; guarded by merger.mu
 
 	// merger.mu guards these fields while the request is open.
-	body     []byte
-	parts    int
-	patience time.Duration
+	body       []byte
+	parts      int
+	replyBytes int // an estimate
+	patience   time.Duration
 
 	done    chan struct{} // the fields below are valid
-	answers []answer      // nil unless the node has served the request
-	unclear int32         // as `sent` of Client.attempt, but without a connection on which the node has refused the request
+	answers []*answer     // for each part; nil if the part needs a request of its own
 	err     error
 }
 
-// attempt is Client.attempt for a call that can be merged.
+// attempt is Client.attempt for a Get.
 func (g *merger) attempt(ctx context.Context, c *Client, node int, w *call, patience time.Duration) (*answer, int32, error) {
 	select {
 	case g.turns <- struct{}{}:
@@ -79,15 +94,14 @@ func (g *merger) attempt(ctx context.Context, c *Client, node int, w *call, pati
 	}
 
 	paused := g.pausedAt.Load()
-	if paused != nil && time.Since(*paused) < mergePause || patience < patienceMin || len(w.body) > partBytesMax || ctx.Err() != nil {
-		return c.attemptAlone(ctx, node, w, patience)
-	}
-	part, err := json.Marshal(g.encode(w))
-	if err != nil { // the key is not UTF-8, which the node will say
+	isPaused := paused != nil && time.Since(*paused) < mergePause
+	valuesAreLarge := g.valueBytes.Load() > mergedread.ValueBytesMax*3/4
+	key, err := jsontext.AppendQuote(nil, w.storeKey) // fails unless the key is UTF-8, which the node will say
+	if isPaused || valuesAreLarge || patience < patienceMin || err != nil || ctx.Err() != nil {
 		return c.attemptAlone(ctx, node, w, patience)
 	}
 
-	m, place := g.join(c, node, part, patience)
+	m, place := g.join(c, node, key, patience)
 	select {
 	case <-m.done:
 	case <-ctx.Done():
@@ -100,28 +114,32 @@ func (g *merger) attempt(ctx context.Context, c *Client, node int, w *call, pati
 
 	switch {
 	case m.err != nil:
-		return nil, m.unclear, m.err
-	case m.answers != nil:
-		return &m.answers[place], m.unclear, nil
+		return nil, 1, m.err
+	case m.answers[place] != nil:
+		return m.answers[place], 1, nil
 	}
-	a, sent, err := c.attemptAlone(ctx, node, w, patience)
-	return a, sent + 2*m.unclear, err // more than one, because this answer says nothing about the merged request
+	return c.attemptAlone(ctx, node, w, patience)
 }
 
-// join adds a part to the open request, or to a new one. No request grows large, because it would then wait for uploads at the node.
-func (g *merger) join(c *Client, node int, part []byte, patience time.Duration) (m *merged, place int) {
+// join adds the get of a quoted key to the open request, or to a new one. The request is smaller than its reply, so it never waits for
+// uploads at the node.
+func (g *merger) join(c *Client, node int, key []byte, patience time.Duration) (m *merged, place int) {
+	resultBytes := resultFieldsBytes + len(key) + int(g.valueBytes.Load())*4/3 // in base64
+	alike := peersOf(node, patience)
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	alike := peersOf(node, patience)
 	m = g.open[alike]
-	if m == nil || m.parts == partsMax || len(m.body)+len(part)+len("]}") >= linkBytesPerSecond {
+	if m == nil || m.parts == partsMax || m.replyBytes+resultBytes > mergedread.ReplyBytesMax {
 		ctx, cancel := context.WithCancel(context.Background())
-		m = &merged{peers: alike, cancel: cancel, body: []byte(`{"` + g.list + `":[`), done: make(chan struct{})}
+		m = &merged{peers: alike, cancel: cancel, body: []byte(`{"then":[`), done: make(chan struct{})}
 		g.open[alike] = m
 		go g.send(ctx, c, m)
 	}
 
-	m.body = append(append(m.body, part...), ',')
+	m.body = append(m.body, `{"get":`...)
+	m.body = append(append(m.body, key...), "},"...)
+	m.replyBytes += resultBytes
 	m.patience = max(m.patience, patience)
 	m.waiting++
 	m.parts++
@@ -146,6 +164,12 @@ func (g *merger) seal(m *merged) {
 	}
 }
 
+var (
+	mergedQuery = url.Values{mergedread.Parameter: {"true"}}
+	// repeatable makes net/http repeat a POST like a GET if its idle connection turns out to be closed. It sends no such header.
+	repeatable = http.Header{"Idempotency-Key": nil}
+)
+
 func (g *merger) send(ctx context.Context, c *Client, m *merged) {
 	defer close(m.done)
 	defer m.cancel()
@@ -158,76 +182,55 @@ func (g *merger) send(ctx context.Context, c *Client, m *merged) {
 	g.seal(m)
 	g.mu.Unlock()
 
-	w := &call{method: http.MethodPost, path: g.path, body: append(m.body[:len(m.body)-len(",")], "]}"...), contentType: "application/json"}
-	var a *answer
-	a, m.unclear, m.err = c.attemptAlone(ctx, m.node, w, m.patience)
-	if m.err != nil {
-		return
-	}
+	body := append(m.body[:len(m.body)-len(",")], "]}"...)
+	w := &call{method: http.MethodPost, path: "/v1/txn", query: mergedQuery, header: repeatable, body: body, contentType: "application/json"}
+	var whole *answer
+	whole, _, m.err = c.attemptAlone(ctx, m.node, w, m.patience)
 
-	answers, paidOff := g.split(a)
-	isServed := a.fromNode() && !a.fromOtherCluster && len(answers) == m.parts
-	if isServed {
-		m.answers = answers
-	} else if !a.mayTakeEffect() {
-		m.unclear--
-	}
-	if !isServed || !paidOff {
+	m.answers = make([]*answer, m.parts)
+	isAnswered := m.err == nil && split(whole, m.answers)
+	if !isAnswered && ctx.Err() == nil {
+		// The cause may be one forbidden key, an old node, or a proxy that passes only GET.
 		g.pausedAt.Store(new(time.Now()))
 	}
 }
 
-// newReads merges calls of Get into a transaction, which is as linearizable as they are: it is sent after each of them has begun.
-func newReads() *merger {
-	encode := func(w *call) any { return txnFields{Get: &w.storeKey} }
-	return &merger{path: "/v1/txn", list: "then", encode: encode, split: splitReads, turns: make(chan struct{}, turnsMax), open: map[peers]*merged{}}
-}
-
 var keyNotFound = []byte(`{"error":"key_not_found","message":"no such key"}`)
 
-func splitReads(whole *answer) (answers []answer, paidOff bool) {
+// split sets the answer that each part would have got alone, except for omitted values. It returns false if the whole answer doesn't tell.
+func split(whole *answer, parts []*answer) bool {
+	if !whole.fromNode() {
+		return false
+	}
+
+	// These answers depend on no key. To get them again alone, the calls would wait for the node a second time.
+	servesNoRead := whole.status >= 500 || whole.status == http.StatusTooManyRequests || whole.status == http.StatusTemporaryRedirect
+	if servesNoRead || whole.fromOtherCluster {
+		for i := range parts {
+			parts[i] = whole
+		}
+		return true
+	}
+
 	var reply struct {
 		Results []struct {
 			storedValue
-			Existed bool
+			Existed bool `json:"existed"`
+			Omitted bool `json:"omitted"`
+		} `json:"results"`
+	}
+	if json.Unmarshal(whole.body, &reply) != nil || len(reply.Results) != len(parts) {
+		return false
+	}
+
+	for i, result := range reply.Results {
+		switch {
+		case result.Omitted:
+		case result.Existed:
+			parts[i] = &answer{status: http.StatusOK, header: whole.header, node: whole.node, merged: new(result.value())}
+		default:
+			parts[i] = &answer{status: http.StatusNotFound, header: whole.header, node: whole.node, body: keyNotFound}
 		}
 	}
-	if json.Unmarshal(whole.body, &reply, json.MatchCaseInsensitiveNames(true)) != nil {
-		return nil, false
-	}
-
-	answers = make([]answer, len(reply.Results))
-	for i, result := range reply.Results {
-		answers[i] = answer{status: http.StatusNotFound, header: whole.header, body: keyNotFound, node: whole.node}
-		if result.Existed {
-			answers[i].status = http.StatusOK
-			answers[i].merged = new(result.value())
-		}
-	}
-	return answers, len(whole.body) <= len(answers)*partBytesMax
-}
-
-// newPuts merges calls of Put into POST /v1/batch.
-func newPuts() *merger {
-	return &merger{path: "/v1/batch", list: "puts", encode: encodePut, split: splitPuts, turns: make(chan struct{}, turnsMax), open: map[peers]*merged{}}
-}
-
-func encodePut(w *call) any {
-	put := putbatch.Put{Key: w.storeKey, Query: w.query.Encode(), Headers: map[string]string{}, Value: w.body}
-	w.setHeaders(func(name, value string) { put.Headers[name] = value })
-	return put
-}
-
-func splitPuts(whole *answer) (answers []answer, paidOff bool) {
-	var reply putbatch.Reply
-	if json.Unmarshal(whole.body, &reply) != nil {
-		return nil, false
-	}
-
-	answers = make([]answer, len(reply.Results))
-	for i, result := range reply.Results {
-		stored := &Value{Version: Version(result.Version)}
-		answers[i] = answer{status: result.Status, header: whole.header, body: result.Error, node: whole.node, merged: stored}
-	}
-	return answers, true
+	return true
 }

@@ -15,7 +15,8 @@ import (
 func onKey(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		answerAs(w, r.Host)
-		if r.URL.Path == "/v1/kv/k" {
+		asksForIndex := r.Method == http.MethodGet && r.Header.Get("If-None-Match") != ""
+		if r.URL.Path == "/v1/kv/k" && !asksForIndex {
 			serve(w, r)
 		}
 	}

@@ -187,7 +187,9 @@ func (t *Txn) call() (w *call, writes bool, err error) {
 	if t.If != nil {
 		body["if"] = t.If
 	}
+	var anyKey string
 	for _, key := range t.keys() {
+		anyKey = key
 		if !utf8.ValidString(key) { // JSON cannot contain it
 			return nil, false, &Error{Message: fmt.Sprintf("key %q is not valid UTF-8", key)}
 		}
@@ -196,7 +198,7 @@ func (t *Txn) call() (w *call, writes bool, err error) {
 	if err != nil {
 		return nil, false, &Error{Message: err.Error(), cause: err}
 	}
-	return &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json"}, writes, nil
+	return &call{method: http.MethodPost, path: "/v1/txn", storeKey: anyKey, body: encoded, contentType: "application/json"}, writes, nil
 }
 
 func (t *Txn) keys() (keys []string) {

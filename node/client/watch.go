@@ -113,7 +113,6 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 			}
 			node := order[0]
 			var a *answer
-			s.up = false
 			if err == nil {
 				order = order[1:]
 				a, err = c.follow(ctx, node, s, patience, connected)
@@ -121,8 +120,9 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 			if err == errLeft {
 				return
 			}
-			if errors.Is(err, errBacklog) { // nothing is down
-				s.alone = true
+			if errors.Is(err, errBacklog) || errors.Is(err, errMoved) { // nothing is down
+				s.moves++
+				s.alone = errors.Is(err, errBacklog) || s.moves == movesMax
 				order = append([]int{node}, order...)
 				continue
 			}
@@ -134,6 +134,7 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 
 			if s.up {
 				wait, order, from, s.down = waitMin, nil, node+1, nil
+				s.up = false
 				addresses = round{addresses: len(c.nodes)}
 			} else if end, over := addresses.judge(uint32(node), a, err); over {
 				yield(Event{}, end.err)
@@ -184,8 +185,9 @@ type stream struct {
 	yield    func(Event, error) bool
 	progress time.Duration // the longest silence of a node that works
 	reports  bool          // the caller wants each line "progress"
-	up       bool          // this connection has yielded an event
-	alone    bool          // it shares no stream; see backlogMax
+	up       bool          // it has yielded an event since its last failure
+	alone    bool          // it shares no stream; see backlogMax and movesMax
+	moves    int           // how often it has left a shared stream that worked
 	down     *Error        // why the last connection has failed
 
 	unfinished int // states that have begun since the last complete one
@@ -241,12 +243,12 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 	if s.alone {
 		reply, _, err = c.send(ctx, c.nodes[node], &s.call)
 	} else {
-		reply, err = c.sendShared(ctx, node, s.call)
+		reply, err = c.sendShared(ctx, shareKey{node, s.moves}, s.call)
 	}
 	answered()
 	connected()
 	if err != nil {
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && err != errMoved {
 			c.chooseNode(caller, uint32(node), nil)
 		}
 		return nil, err

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/sleep"
 	"raftlab/node/internal/sharedwatch"
 )
 
@@ -22,32 +21,37 @@ const (
 	// backlogMax is how many bytes of a watch may wait for its loop. The stream waits for no watch, so one with more moves to a connection of
 	// its own, where it can take its time.
 	backlogMax = 256 << 10
-	// A request ends at most endedMax watches, which have left within endDelay.
-	endedMax = 256
-	endDelay = 10*time.Millisecond + 53
-	// endAgainAfter is the time after which a watch that has left, and still gets bytes, is ended again. A proxy may have chosen another node.
-	endAgainAfter = time.Second
+	// movesMax is the number of errMoved after which a watch takes a connection of its own.
+	movesMax = 3
 )
 
-var errBacklog = errors.New("the watch has fallen behind its shared stream")
+var (
+	errBacklog = errors.New("the watch has fallen behind its shared stream")
+	errMoved   = errors.New("the shared stream was closed to end other watches")
+)
+
+// shareKey says which watches share a stream: those at one address that have moved equally often. So lasting watches soon leave the
+// streams that are closed for the sake of brief ones.
+type shareKey struct{ node, moves int }
 
 // shares has the share that new watches join at each address.
 type shares struct {
 	mu      sync.Mutex // also guards the fields of each share and member
-	current map[int]*share
+	current map[shareKey]*share
 	watches uint64 // so far
 }
 
 // share is the watches that use one name for their stream. Behind a load balancer, it has a stream from each node.
 type share struct {
+	shareKey
 	client *Client
-	node   int
 	name   string
 	ctx    context.Context // of its requests and streams; ends with the last member
 	cancel context.CancelFunc
 
 	members map[uint64]*member
-	left    []uint64 // watches that the node must end; not empty while endLeft runs
+	strays  []*stray // that their nodes must still be told to end
+	ending  bool     // endStrays is running
 }
 
 // member is one watch of a share, and the body of its reply.
@@ -63,18 +67,22 @@ type member struct {
 
 // inflow is one stream of a share. shares.mu guards its fields.
 type inflow struct {
-	movedAt time.Time            // when its last frame arrived
-	strays  map[uint64]time.Time // watches without a member, and when each was last told to end
+	servedBy string // the node that sends it
+	cancel   context.CancelFunc
+
+	movedAt time.Time       // when its last frame arrived
+	strays  map[uint64]bool // its watches without a member, until their last frames arrive
+	closed  error           // why the stream has ended; nil while it runs
 }
 
-func (all *shares) join(c *Client, node int) *member {
+func (all *shares) join(c *Client, key shareKey) *member {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	s := all.current[node]
+	s := all.current[key]
 	if s == nil {
-		s = &share{client: c, node: node, name: c.random.name(), members: map[uint64]*member{}}
+		s = &share{shareKey: key, client: c, name: c.random.name(), members: map[uint64]*member{}}
 		s.ctx, s.cancel = context.WithCancel(context.Background())
-		all.current[node] = s
+		all.current[key] = s
 	}
 
 	all.watches++
@@ -85,8 +93,8 @@ func (all *shares) join(c *Client, node int) *member {
 }
 
 // sendShared is send for a watch. The reply has the status and the body of an ordinary watch, and ends with the context.
-func (c *Client) sendShared(ctx context.Context, node int, w call) (*http.Response, error) {
-	m := c.shares.join(c, node)
+func (c *Client) sendShared(ctx context.Context, key shareKey, w call) (*http.Response, error) {
+	m := c.shares.join(c, key)
 	context.AfterFunc(ctx, func() { m.leave(context.Cause(ctx)) })
 
 	w.query = maps.Clone(w.query)
@@ -125,7 +133,7 @@ func (m *member) request(watching context.Context, w *call) (*http.Response, err
 		go func() {
 			defer cancel()
 			defer detach()
-			m.distribute(reply)
+			m.distribute(reply, cancel)
 		}()
 	case fromNode && reply.StatusCode == http.StatusNoContent:
 		_ = reply.Body.Close()
@@ -134,7 +142,9 @@ func (m *member) request(watching context.Context, w *call) (*http.Response, err
 	default: // an error, a refusal, or the ordinary watch of a node that shares no streams
 		detach()
 		context.AfterFunc(watching, cancel)
-		m.leave(io.EOF)
+		if m.leave(io.EOF) == errMoved && err != nil { // the end of the share has cancelled the request
+			err = errMoved
+		}
 		return reply, err
 	}
 
@@ -189,8 +199,8 @@ func (m *member) Close() error {
 	return nil
 }
 
-// leave ends the watch, and drops its backlog.
-func (m *member) leave(cause error) {
+// leave ends the watch, and drops its backlog. It returns the first cause that the watch has ended with.
+func (m *member) leave(cause error) error {
 	m.arrived.L.Lock()
 	defer m.arrived.L.Unlock()
 	m.backlog = bytes.Buffer{}
@@ -199,6 +209,7 @@ func (m *member) leave(cause error) {
 		m.retire()
 	}
 	m.end(cause)
+	return m.err
 }
 
 // end removes the member from its share. Unless the cause is io.EOF, the node may still have the watch. The caller must hold the lock.
@@ -214,24 +225,24 @@ func (m *member) end(cause error) {
 	case len(m.members) == 0:
 		m.retire()
 		m.cancel()
-	case cause != io.EOF:
-		m.endAtNode(m.number)
+	case cause != io.EOF && m.from != nil: // otherwise its first frame will show where it is
+		m.noteStray(m.from, m.number)
 	}
 }
 
 // retire makes later watches use another name, because a node may keep a stream that the client has lost. The caller must hold the lock.
 func (s *share) retire() {
-	if s.client.shares.current[s.node] == s {
-		delete(s.client.shares.current, s.node)
+	if s.client.shares.current[s.shareKey] == s {
+		delete(s.client.shares.current, s.shareKey)
 	}
 }
 
 // distribute passes the frames of a stream to their members, until the stream ends.
-func (s *share) distribute(reply *http.Response) {
+func (s *share) distribute(reply *http.Response, cancel context.CancelFunc) {
 	defer func() { _ = reply.Body.Close() }()
 	body, err := decoded(reply)
 	frames := bufio.NewReaderSize(body, 16<<10)
-	from := &inflow{strays: map[uint64]time.Time{}}
+	from := &inflow{servedBy: (&answer{header: reply.Header}).servedBy(), cancel: cancel, strays: map[uint64]bool{}}
 
 	var number uint64
 	var content []byte
@@ -244,13 +255,24 @@ func (s *share) distribute(reply *http.Response) {
 
 	s.client.shares.mu.Lock()
 	defer s.client.shares.mu.Unlock()
-	isBroken := err != io.EOF // a stream also ends after its last watch, and a watch that comes later gets a new one
+	s.closeInflow(from, err)
+}
+
+// closeInflow ends a stream, and its members with this cause. The caller must hold the lock.
+func (s *share) closeInflow(from *inflow, cause error) {
+	if from.closed != nil {
+		return
+	}
+	from.closed = cause
+	from.cancel()
+
+	isBroken := cause != io.EOF // a stream also ends after its last watch, and a watch that comes later gets a new one
 	if isBroken {
 		s.retire()
 	}
 	for _, m := range s.members {
 		if m.from == from || m.from == nil && isBroken {
-			m.end(err)
+			m.end(cause)
 		}
 	}
 }
@@ -259,19 +281,15 @@ func (s *share) pass(from *inflow, number uint64, content []byte) {
 	s.client.shares.mu.Lock()
 	defer s.client.shares.mu.Unlock()
 	from.movedAt = time.Now()
-	strays := from.strays
 	m := s.members[number]
 	isStray := m == nil || m.from != nil && m.from != from
 
 	switch {
+	case from.closed != nil: // the frame was in a buffer
 	case isStray && len(content) == 0:
-		delete(strays, number)
-	case isStray && strays[number].IsZero(): // probably sent before the node was told
-		strays[number] = time.Now()
-	case isStray && time.Since(strays[number]) > endAgainAfter:
-		strays[number] = time.Now()
-		s.endAtNode(number)
+		delete(from.strays, number)
 	case isStray:
+		s.noteStray(from, number)
 	case len(content) == 0:
 		m.end(io.EOF)
 	case m.backlog.Len()+len(content) > backlogMax:
@@ -280,31 +298,5 @@ func (s *share) pass(from *inflow, number uint64, content []byte) {
 		m.from = from
 		m.backlog.Write(content)
 		m.arrived.Signal()
-	}
-}
-
-// endAtNode soon tells the node to end a watch. The caller must hold the lock.
-func (s *share) endAtNode(number uint64) {
-	s.left = append(s.left, number)
-	if len(s.left) == 1 {
-		go s.endLeft()
-	}
-}
-
-// endLeft ends the watches in share.left. It ignores failures, because a watch that goes on shows itself in the stream.
-func (s *share) endLeft() {
-	c := s.client
-	for more := true; more && sleep.For(s.ctx, endDelay); {
-		c.shares.mu.Lock()
-		numbers := s.left[:min(len(s.left), endedMax)]
-		c.shares.mu.Unlock()
-
-		header := http.Header{sharedwatch.Header: {sharedwatch.FormatHeader(s.name, numbers...)}}
-		_, _, _ = c.attempt(s.ctx, s.node, &call{method: http.MethodDelete, path: "/v1/watch", header: header}, c.config.Attempt)
-
-		c.shares.mu.Lock()
-		s.left = s.left[len(numbers):]
-		more = len(s.left) > 0
-		c.shares.mu.Unlock()
 	}
 }

@@ -14,8 +14,7 @@ import (
 
 const batchPath = "/v1/batch"
 
-// sendInBatch sends a PUT as a batch of one write. A node before 0.4.0 has no such route, so it then gets the PUT itself, as it does
-// from the Go client.
+// sendInBatch sends a PUT as a batch of one write. A node before 0.4.0 has no such route, so it then gets the PUT itself.
 func (r *request) sendInBatch(ctx context.Context, method, route, key string, value []byte) (answer, error) {
 	header := r.header.Clone()
 	query := maps.Clone(r.query)

@@ -35,15 +35,19 @@ type Description struct {
 
 // Operation is one method of a path.
 type Operation struct {
-	Security   []any // empty, and not nil, if the operation needs no token
-	Parameters []Parameter
-	Responses  map[string]Response // by status code, or "default"
+	Security    []any // empty, and not nil, if the operation needs no token
+	Parameters  []Parameter
+	RequestBody struct {
+		Content map[string]struct{ Schema Schema }
+	}
+	Responses map[string]Response // by status code, or "default"
 }
 
 // Parameter is a parameter of a request, or a reference to one.
 type Parameter struct {
 	Ref      string `json:"$ref"`
 	Name, In string
+	Schema   Schema
 }
 
 // Response is a response, or a reference to one.
@@ -55,6 +59,10 @@ type Response struct {
 
 // Schema has the parts of a JSON Schema that tests compare with the source.
 type Schema struct {
+	Ref        string `json:"$ref"`
+	Type       any    // a string, or a list of them
+	Default    any
+	Items      *Schema
 	AllOf      []Schema
 	Properties map[string]Schema
 	Enum       []string
@@ -101,18 +109,26 @@ func forbidOtherFields(node any) {
 
 func nameIn(ref string) string { return ref[strings.LastIndex(ref, "/")+1:] }
 
-// Parameters returns the sorted names of an operation's parameters in a place, such as "query".
-func (d *Description) Parameters(o Operation, in string) (names []string) {
+// QueryParameters returns the query parameters of an operation, without references.
+func (d *Description) QueryParameters(o Operation) (parameters []Parameter) {
 	for _, p := range o.Parameters {
 		if p.Ref != "" {
 			p = d.Components.Parameters[nameIn(p.Ref)]
 		}
-		if p.In == in {
-			names = append(names, p.Name)
+		if p.In == "query" {
+			p.Schema = d.Resolve(p.Schema)
+			parameters = append(parameters, p)
 		}
 	}
-	slices.Sort(names)
-	return names
+	return parameters
+}
+
+// Resolve follows the reference of a schema, if it has one.
+func (d *Description) Resolve(s Schema) Schema {
+	if s.Ref == "" {
+		return s
+	}
+	return d.Components.Schemas[nameIn(s.Ref)]
 }
 
 // ErrorCodes returns the error codes that some operation has for a status, which may be "default".

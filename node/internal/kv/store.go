@@ -255,6 +255,17 @@ func (s *Store) Get(key string) (Item, bool, Position) {
 	return *item, true, at
 }
 
+// GetAll is Get for several keys of one state. A missing key has a nil item.
+func (s *Store) GetAll(keys []string) ([]*Item, Position) {
+	items := make([]*Item, len(keys))
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for i, key := range keys {
+		items[i], _ = s.items.Get(key)
+	}
+	return items, s.at
+}
+
 func (s *Store) Len() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -75,7 +75,7 @@ type Step struct {
 	KeepTTL     bool          // Put and Add only; as in Command. With Head.Explicit, an Add without a TTL implies it
 	By          int64         // Add only
 
-	item *Item // set by prepareTxn for a Put, and by decide for an Add, a Renew and KeepTTL
+	item *Item // set by prepareTxn for a Put, and by decide for a Get, an Add, a Renew and KeepTTL
 }
 
 func (s *Step) stores() bool { return s.Op == Put || s.Op == Add }

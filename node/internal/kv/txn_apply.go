@@ -38,6 +38,9 @@ func (s *Store) Read(t *Txn) (Result, Position) {
 	return result, s.at
 }
 
+// TimeLeftOfRead is TimeLeft for the item that Read has found for a step, whatever was written since.
+func (s *Store) TimeLeftOfRead(step *Step) time.Duration { return s.TimeLeft(*step.item) }
+
 // decide checks the conditions of a transaction, and computes the results of its steps. It changes nothing, because the transaction
 // has no effect if its reads return too many bytes, or a step fails. If result.Done is true, the transaction must now write the returned steps.
 // The result of a DeletePrefix stays empty until then.
@@ -111,6 +114,7 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 				r.ModIndex = step.item.ModIndex
 			}
 		case item != nil:
+			step.item = item // for TimeLeftOfRead
 			r.Value, r.ContentType, r.ModIndex = item.Value, item.ContentType, item.ModIndex
 			r.TTL = t.toldTTL(item)
 			r.Lock = t.Guarded && LockToken(step.Key, item) != 0

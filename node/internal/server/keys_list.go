@@ -28,7 +28,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	defer k.release(x)
 	p, f := parseParameters(x.r, listParameters...)
 	if f == nil {
-		f = cmp.Or(checkCount(x.r, p), checkListCondition(x.r.Header))
+		f = cmp.Or(checkCount(p), checkListCondition(x.r.Header))
 	}
 	if f != nil {
 		return f
@@ -179,23 +179,28 @@ func (k *keyHandler) appendListedKey(b []byte, e kv.Entry, withValue bool) []byt
 	b = appendString(append(b, `{"key":`...), e.Key)
 	b = strconv.AppendUint(append(b, `,"etag":"\"`...), uint64(e.Item.ModIndex), 10)
 	b = strconv.AppendInt(append(b, `\"","size":`...), int64(len(e.Item.Value)), 10)
-	b = appendString(append(b, `,"content_type":`...), e.Item.ContentType)
-	if e.Item.TTL() != 0 {
-		b = strconv.AppendInt(append(b, `,"ttl_ms":`...), e.Item.TTL().Milliseconds(), 10)
-		b = strconv.AppendInt(append(b, `,"expires_in_ms":`...), k.store.TimeLeft(*e.Item).Milliseconds(), 10)
-		b = strconv.AppendBool(append(b, `,"lock":`...), kv.LockToken(e.Key, e.Item) != 0)
+	return k.appendItem(b, e.Key, e.Item, withValue)
+}
+
+// appendItem appends the fields that a listed key and the result of a get have in common, and closes the object.
+func (k *keyHandler) appendItem(b []byte, key string, item *kv.Item, withValue bool) []byte {
+	b = appendString(append(b, `,"content_type":`...), item.ContentType)
+	if item.TTL() != 0 {
+		b = strconv.AppendInt(append(b, `,"ttl_ms":`...), item.TTL().Milliseconds(), 10)
+		b = strconv.AppendInt(append(b, `,"expires_in_ms":`...), k.store.TimeLeft(*item).Milliseconds(), 10)
+		b = strconv.AppendBool(append(b, `,"lock":`...), kv.LockToken(key, item) != 0)
 	}
 	if !withValue {
 		return append(b, '}')
 	}
 
-	isText := utf8.Valid(e.Item.Value)
+	isText := utf8.Valid(item.Value)
 	if isText {
 		b = append(b, `,"value":"`...)
 	} else {
 		b = append(b, `,"base64":"`...)
 	}
-	return append(changes.AppendValue(b, e.Item.Value, isText), `"}`...)
+	return append(changes.AppendValue(b, item.Value, isText), `"}`...)
 }
 
 // separated prepares a JSON array for its next element.

@@ -67,9 +67,10 @@ type countReply struct {
 	Index raft.Index `json:"index"`
 }
 
-// checkCount refuses the parameters of a page beside the parameter count, which would ignore them.
-func checkCount(r *http.Request, p parameters) *failure {
-	if p.count && (p.after != "" || p.delimiter != "" || p.values || r.URL.Query().Has("limit")) {
+// checkCount refuses the parameters of a page beside the parameter count, which would ignore them. Generated clients always send the
+// default limit.
+func checkCount(p parameters) *failure {
+	if p.count && (p.after != "" || p.delimiter != "" || p.values || p.limit != limitDefault) {
 		return refuse(http.StatusBadRequest, "bad_parameter", "count covers all keys with the prefix, so it cannot be combined with after, delimiter, limit or values")
 	}
 	return nil

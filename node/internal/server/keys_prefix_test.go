@@ -81,7 +81,7 @@ func TestAnUnclearRequestForAPrefixDeletesNothing(t *testing.T) {
 		{"POST /v1/txn", `{"then":[{"delete_prefix":"k","all":true}]}`, "bad_transaction", "is only valid with"},
 		{"POST /v1/txn", `{"then":[{"delete":"k","all":true}]}`, "bad_transaction", "is only valid with"},
 		{"POST /v1/txn", `{"then":[{"delete_prefix":"k","value":"v"}]}`, "bad_transaction", "only valid for put"},
-		{"GET /v1/kv?count&limit=100", "", "bad_parameter", "cannot be combined"},
+		{"GET /v1/kv?count&limit=10", "", "bad_parameter", "cannot be combined"},
 		{"GET /v1/kv?delimiter=", "", "bad_parameter", "such as /"},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")

@@ -72,6 +72,9 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 	case kv.DeletePrefix:
 		allowed = prefixParameters
 	}
+	if x.route == txnPath {
+		allowed = txnParameters
+	}
 	p, f := parseParameters(x.r, allowed...)
 	c.TTL, c.KeepTTL = p.ttl, p.keepTTL
 	if f == nil {

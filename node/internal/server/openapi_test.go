@@ -89,7 +89,11 @@ func TestTheDescriptionHasExactlyTheParametersOfEachRoute(t *testing.T) {
 			served = strings.Fields(match[1])
 		}
 		operation := described().Paths[path][strings.ToLower(method)]
-		wantSame(t, "the parameters of "+route, described().Parameters(operation, "query"), served)
+		var names []string
+		for _, p := range described().QueryParameters(operation) {
+			names = append(names, p.Name)
+		}
+		wantSame(t, "the parameters of "+route, names, served)
 	}
 }
 

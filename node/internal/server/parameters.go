@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/node/internal/kv"
+	"raftlab/node/internal/mergedread"
 	"raftlab/raft"
 )
 
@@ -49,6 +50,7 @@ type parameters struct {
 	keepTTL     bool
 	renewals    bool
 	values      bool
+	omitLarge   bool
 	key, cursor string
 	progress    time.Duration
 }
@@ -58,6 +60,7 @@ var (
 	listParameters     = append([]string{"prefix", "after", "limit", "values", "at", "delimiter", "count"}, readParameters...)
 	writeParameters    = []string{"timeout", "consistency", "redirect"}
 	putParameters      = append([]string{"ttl", "keep_ttl"}, writeParameters...)
+	txnParameters      = append([]string{mergedread.Parameter}, writeParameters...)
 	prefixParameters   = append([]string{"prefix", "all"}, writeParameters...)
 	watchParameters    = []string{"prefix", "key", "cursor", "progress", "renewals", "timeout"}
 	changeParameters   = []string{"timeout", "redirect"}
@@ -159,6 +162,8 @@ func (p *parameters) set(name, value string) (rule string) {
 		p.cursor = value
 	case "values":
 		return setBool(&p.values, value)
+	case mergedread.Parameter:
+		return setBool(&p.omitLarge, value)
 	case "keep_ttl":
 		return setBool(&p.keepTTL, value)
 	case "renewals":

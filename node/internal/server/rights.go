@@ -152,13 +152,13 @@ func (r *rights) owner() kv.Owner {
 	return kv.Owner(max(binary.BigEndian.Uint64(sum[:]), 1))
 }
 
-// asksOnlyForIndex recognises the list with which package client learns an index for Idempotency-Since before a write: the first of all keys.
+// asksOnlyForIndex recognises the list with which the Go client before 0.5.0 learns an index for Idempotency-Since before a write: the first of all keys.
 func asksOnlyForIndex(r *http.Request, p parameters) bool {
 	firstKey := p.prefix == "" && p.after == "" && p.limit == 1 && !p.values && p.delimiter == "" && p.minIndex == 0
 	return firstKey && r.Header.Get(transport.HeaderProgram) != ""
 }
 
-// refuseWithIndex refuses such a list, but tells the index. Its status is 400, because the client of every release gives its write up after 403.
+// refuseWithIndex refuses such a list, but tells the index. Its status is 400, because that client gives its write up after 403.
 func (k *keyHandler) refuseWithIndex(x *exchange, p parameters, refused *failure) *failure {
 	answered, f := k.awaitRead(x, p)
 	if f != nil || answered {

@@ -217,14 +217,21 @@ func (s *Server) noSuchRoute(w http.ResponseWriter, r *http.Request) {
 	s.fail(x, refuse(http.StatusNotFound, "not_found", "no such route"))
 }
 
+// noSuchMethod names the methods that a route allows.
 func (s *Server) noSuchMethod(w http.ResponseWriter, r *http.Request) {
 	x := w.(*exchange)
-	if (r.Method == http.MethodPut || r.Method == http.MethodDelete) && r.URL.Path != "/" && r.URL.Path != keysPath {
-		s.fail(x, reservedName(r.URL.Path))
+	allowed := x.Header().Get("Allow") // set by httprouter
+
+	// A path such as /version may be meant as a key. With any other, advice to write a key would make a wrong request succeed.
+	name := strings.TrimPrefix(r.URL.Path, "/")
+	resemblesKey := name != "" && !strings.Contains(name, "/")
+	if (r.Method == http.MethodPut || r.Method == http.MethodDelete) && resemblesKey {
+		f := reservedName(r.URL.Path)
+		f.message = "this route allows " + allowed + ", and " + f.message
+		s.fail(x, f)
 		return
 	}
 
-	allowed := x.Header().Get("Allow") // set by httprouter
 	advice := "it allows " + allowed
 	if r.Method == http.MethodPost && strings.Contains(allowed, http.MethodPut) { // curl -d sends POST
 		advice = "use PUT, as in curl -X PUT"

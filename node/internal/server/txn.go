@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"raftlab/node/internal/kv"
@@ -53,6 +54,9 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	}
 	if f != nil {
 		return f
+	}
+	if p.omitLarge {
+		return k.readOmittingLarge(x, p, t)
 	}
 	if t.ReadsOnly() {
 		if answered, f := k.awaitRead(x, p); f != nil || answered {
@@ -148,6 +152,7 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 	if !result.Txn.Forgotten {
 		reply.Results = make([]txnStepReply, len(steps))
 	}
+	readsOnly := t.ReadsOnly()
 	for i := range reply.Results {
 		r := &result.Txn.Steps[i]
 		reply.Results[i] = txnStepReply{Key: steps[i].Key, Existed: r.Existed, Version: r.ModIndex, ContentType: r.ContentType, TTL: r.TTL.Milliseconds()}
@@ -155,7 +160,7 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 		if steps[i].Op == kv.Add && steps[i].TTL == 0 && r.TTL != 0 {
 			steps[i].KeepTTL = true // as the state machine has taken it
 		}
-		reply.Results[i].ExpiresIn = k.timeLeft(x, p, &steps[i], r.ModIndex, result).Milliseconds()
+		reply.Results[i].ExpiresIn = k.timeLeftOfStep(x, p, &steps[i], r, result, readsOnly).Milliseconds()
 		if steps[i].Op == kv.Add || steps[i].Op == kv.Get && r.Existed {
 			reply.Results[i].jsonValue = inJSON(r.Value)
 		}
@@ -165,6 +170,31 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 	}
 	k.sendBuilt(x, k.results, jsonLine(reply))
 	return nil
+}
+
+// timeLeftOfStep returns the time that the key of a step has left. It belongs to the same write as the TTL in the step's result.
+func (k *keyHandler) timeLeftOfStep(x *exchange, p parameters, step *kv.Step, r *kv.StepResult, result kv.Result, readsOnly bool) time.Duration {
+	if readsOnly && r.Existed {
+		return k.store.TimeLeftOfRead(step)
+	}
+
+	left := k.timeLeft(x, p, step, r.ModIndex, result)
+	tellsTTL := (step.Op == kv.Get || step.Op == kv.Add) && r.ModIndex != 0
+	if !tellsTTL || left == r.TTL {
+		return left
+	}
+
+	// The result of a write has no time, so it comes from the current item, which a later step or write may have replaced.
+	item, exists, at := k.store.Get(step.Key)
+	switch {
+	case item.TTL() == r.TTL:
+		return k.store.TimeLeft(item)
+	case item.ModIndex == r.ModIndex && r.TTL == 0: // below the format level Explicit, a result tells no TTL
+		return left
+	case !exists && at.Index >= result.Index:
+		return time.Millisecond
+	}
+	return r.TTL // the only known bound
 }
 
 // reserveReads reserves memory for the values that a transaction will read. Their size is that in the current state of this node.

@@ -134,8 +134,9 @@ func (r *txnReader) step(what element) (s kv.Step, f *failure) {
 
 	hasValue := fields.has("value") || fields.has("base64") || fields.has("content_type")
 	hasExpiry := fields.has("ttl") || s.KeepTTL
+	hasSummand := fields.has("by") && fields.number("by") != "1" // generated clients send the default with every operation
 	switch {
-	case fields.has("by") && s.Op != kv.Add:
+	case hasSummand && s.Op != kv.Add:
 		return s, badTxn("%s: the field by is only valid for add", what)
 	case hasValue && s.Op != kv.Put, hasExpiry && s.Op != kv.Put && s.Op != kv.Add:
 		return s, badTxn("%s: a value or content type is only valid for put, and ttl or keep_ttl only for put and add", what)

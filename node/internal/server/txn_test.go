@@ -86,7 +86,7 @@ func TestABadTransactionGetsOneClearError(t *testing.T) {
 		{`{"then":[{"put":"k","value":"v","ttl":"10"}]}`, "bad_transaction", "then[0]: the ttl must be a duration with a unit"},
 		{`{"then":[{"delete":"k","ttl":"10s"}]}`, "bad_transaction", "ttl or keep_ttl only for put and add"},
 		{`{"then":[{"add":"k","by":0.5}]}`, "bad_transaction", "by must be a 64-bit integer"},
-		{`{"then":[{"put":"k","value":"v","by":1}]}`, "bad_transaction", "only valid for add"},
+		{`{"then":[{"put":"k","value":"v","by":2}]}`, "bad_transaction", "only valid for add"},
 		{`{"then":[{"put":"k"}]}`, "bad_transaction", "then[0]: a put must have exactly one of the fields value and base64"},
 		{`{"then":[{"put":"k","value":7}]}`, "bad_transaction", `then[0]: the field "value" must be a string`},
 		{`{"then":[{"put":"k","value":"a","value":"b"}]}`, "bad_transaction", `then[0] has the field "value" twice`},
