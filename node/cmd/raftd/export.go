@@ -20,7 +20,7 @@ import (
 
 // An export is the output of raftd list --json. It shows whether it is complete without a line of its own for that, which programs would
 // take for a key: the first and the last of several keys have a mark. An export without marks has one key or none, or is from 0.4.0.
-// An export that fails before its first key consists of the reason.
+// An export that fails ends with the reason, which may be its only line.
 
 // exportLine is an object of an export.
 type exportLine struct {

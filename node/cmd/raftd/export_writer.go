@@ -22,9 +22,9 @@ func (w *exportWriter) Write(b []byte) (int, error) {
 	return w.to.Write(b)
 }
 
-// fail prints why the export has failed. After a first key, the missing last one shows the failure, and a write could block.
+// fail prints why the export has failed.
 func (w *exportWriter) fail(reason string) {
-	if !w.begun.Swap(true) && !isTerminal(w.to) {
+	if !isTerminal(w.to) {
 		_ = printJSON(w.to, map[string]string{"export": exportFailed, "error": reason}) // nobody reads it if this fails
 	}
 }
@@ -43,7 +43,9 @@ func (w *exportWriter) failOnSignal() (stop func()) {
 		defer close(ended)
 		for s := range signals {
 			signal.Stop(signals)
-			w.fail("raftd list got the signal " + strconv.Quote(s.String()))
+			if !w.begun.Load() { // otherwise the missing last key shows the failure, and a write could block
+				w.fail("raftd list got the signal " + strconv.Quote(s.String()))
+			}
 			os.Exit(signalError{signal: s.(syscall.Signal)}.die())
 		}
 	}()
