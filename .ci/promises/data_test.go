@@ -32,7 +32,7 @@ func (p project) writeStored(s stored) {
 // levelOf returns the latest format level of a release.
 func levelOf(release string) int {
 	if release == today {
-		return 9
+		return 10
 	}
 
 	level := 0
@@ -149,7 +149,8 @@ type write struct {
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
 // The header Idempotency-Since needs the format level 2, a transaction the level 3, a ttl or a counter the level 4, a
-// renewal the level 5, the deletion of a prefix the level 6, the mark of a lock the level 8, and its protection the level 9.
+// renewal the level 5, the deletion of a prefix the level 6, the mark of a lock the level 8, its protection the level 9,
+// and the memory of its name the level 10.
 func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	if level >= 8 { // a snapshot must keep the roles, which decide what deleteTreeWithALock deletes
@@ -162,6 +163,10 @@ func (c *cluster) fill(level int) (retries []write) {
 		if err != nil || r.Status != http.StatusConflict {
 			c.t.Fatalf("PUT over a lock: status %d, %s, %v", r.Status, r.Body, err)
 		}
+	}
+
+	if level >= 10 { // a snapshot must keep the name of the lock
+		c.expectLostToken("tree/marked/expired")
 	}
 
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
@@ -220,6 +225,15 @@ func (c *cluster) putExpiring(key, value string, header map[string]string) {
 	r, err := c.ask(0, http.MethodPut, "/v1/kv/"+key+"?ttl=24h", header, []byte(value))
 	if err != nil || r.Status != http.StatusOK {
 		c.t.Fatalf("PUT %s: status %d, %s, %v", key, r.Status, r.Body, err)
+	}
+}
+
+// expectLostToken sends the second PUT of a holder whose key is gone, without a header.
+func (c *cluster) expectLostToken(key string) {
+	c.t.Helper()
+	r, err := c.ask(0, http.MethodPut, "/v1/kv/"+key+"?ttl=24h", nil, []byte(`{"token":1}`))
+	if err != nil || r.Status != http.StatusPreconditionFailed {
+		c.t.Fatalf("PUT of a lost token to %s: status %d, %s, %v", key, r.Status, r.Body, err)
 	}
 }
 

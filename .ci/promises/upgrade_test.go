@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// The previous release has the format level 8, which lets any write replace a contender, and keeps a listing on one node.
+// The previous release has the format level 9, which does not remember the names of locks.
 func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, t.TempDir(), randomSubnet(), 3)
@@ -66,6 +66,7 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	if err != nil || r.Status != http.StatusConflict {
 		t.Errorf("after the upgrade, a write over a new lock has the status %d: %v", r.Status, err)
 	}
+	c.expectLostToken("locks/script/expired")
 	turns.end()
 	release()
 
@@ -87,7 +88,7 @@ func TestAnUpgradeUnderLoadLosesNoWriteAndNeverHasTwoHolders(t *testing.T) {
 	c.stop(2)
 	c.launch(2, previous)
 	c.awaitEnd(2)
-	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 9") {
+	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 10") {
 		t.Errorf("the old release does not name the level that it lacks:\n%s", log)
 	}
 }

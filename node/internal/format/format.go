@@ -43,14 +43,17 @@ const (
 	// the results of transactions. It is the level of fc7734f1.
 	Explicit Level = 8
 	// Guarded is the level that added kv.Head.Guarded, and to snapshots the contenders that it protects, the refusals of writes to them,
-	// and their marks in the results of transactions. It is the level of the first release after fc7734f1.
+	// and their marks in the results of transactions. It is the level of 73d793eda.
 	Guarded Level = 9
+	// LockNames is the level that added kv.Head.LockNames, and to snapshots the names of locks. It is the level of the first release after
+	// 73d793eda.
+	LockNames Level = 10
 
 	// Latest is the level of this build.
-	Latest = Guarded
+	Latest = LockNames
 	// Previous is the level that the leader assumes for a member whose level it has never learned. It is that of the previous
-	// release. It must stay below Guarded, which nodes try by themselves: they would shut out a member that is down during an upgrade.
-	Previous = Explicit
+	// release. It must stay below LockNames, which nodes try by themselves: they would shut out a member that is down during an upgrade.
+	Previous = Guarded
 )
 
 // Header is the HTTP header in which nodes tell each other their level.

@@ -12,7 +12,7 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1, or 3 to 9
+//	magic     8  "raftlkv" and the version, 1, or 3 to 10
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
@@ -28,14 +28,15 @@ import (
 //	traces:   from version 7 on: the number of full batches 1, these batches, and the open one. A batch has its last entry 8, which
 //	          is 0 for the open one, the number of its traces 4, and the traces, 8 each and in order. From version 8 on, the
 //	          number of batches has 4 bytes, and each batch ends with the number of its shares 4, and each owner 8 with its traces 4
+//	locks:    from version 10 on: the number of lock names 4, and their hashes, 8 each and in order
 //	hash      8  of the state; Restore computes the hash again and compares
 //	crc       4  CRC32C of everything before it
 //
 // The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
 // 4 only if it has a key that expires, or a session with TxnResult.NotANumber, 5 only if a key was renewed or has kept its TTL,
 // 6 only if it has a session with StepResult.Deleted, 7 only if it has a trace, or a session with a ClientKey or StepResult.Kept,
-// 8 only if it has a key with a role, a trace with an owner, or a session with StepResult.TTL, and 9 only if it has a key with roleGuarded,
-// or a session with Result.Refusal or StepResult.Lock.
+// 8 only if it has a key with a role, a trace with an owner, or a session with StepResult.TTL, 9 only if it has a key with roleGuarded,
+// or a session with Result.Refusal or StepResult.Lock, and 10 only if it has a lock name.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -70,6 +71,8 @@ func (s *Store) freeze() *state {
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
 	switch {
+	case f.lockNames.hashes.Len() > 0:
+		return format.LockNames
 	case f.timers.guarded > 0, f.sessions.locks > 0:
 		return format.Guarded
 	case f.timers.stated > 0, f.sessions.ttls > 0, f.sessions.traces.haveOwners():
@@ -148,6 +151,9 @@ func (f *state) write(to io.Writer) error {
 	})
 	if level >= format.Strict {
 		f.sessions.traces.write(&w, level)
+	}
+	if level >= format.LockNames {
+		f.lockNames.write(&w)
 	}
 	w.write(binary.BigEndian.AppendUint64(b[:0], f.hash()))
 	w.write(binary.BigEndian.AppendUint32(b[:0], w.crc))

@@ -52,12 +52,12 @@ func itemSum(key string, item *Item) setHash {
 	return setHash(digest.Sum64()) + item.timer.sum()
 }
 
-// hash returns the hash of the whole state: the applied entries, the items, the clock, the sessions and the traces.
+// hash returns the hash of the whole state: the applied entries, the items, the clock, the sessions, the traces and the lock names.
 func (s *state) hash() uint64 {
 	var b [24]byte
 	binary.BigEndian.PutUint64(b[0:], s.chain.sum)
 	binary.BigEndian.PutUint64(b[8:], uint64(s.itemsSum)+uint64(s.timers.now))
-	binary.BigEndian.PutUint64(b[16:], uint64(s.sessions.sum+s.sessions.traces.sum))
+	binary.BigEndian.PutUint64(b[16:], uint64(s.sessions.sum+s.sessions.traces.sum+s.lockNames.sum))
 	return xxhash.Sum64(b[:])
 }
 

@@ -24,7 +24,7 @@ const (
 type LockRefusal uint8
 
 const (
-	// TokenLost refuses a marked write with a token that its key does not have. The writer would overtake the holder.
+	// TokenLost refuses a write with a token that its key does not have. The writer would overtake the holder.
 	TokenLost LockRefusal = iota + 1
 	// TokenDropped refuses a write that would take the token from a contender. The lock would pass on, and its holder would not know.
 	TokenDropped
@@ -77,13 +77,27 @@ func keepsToken(key string, item, old *Item) bool {
 	return held != 0 && item.storedToken() == held && lockqueue.HasContenderForm(key, item.Value)
 }
 
+// mayMeanLock reports whether a write that declares no role would keep a lock if its key still had the token.
+func (h Head) mayMeanLock(key string, item *Item, keepTTL bool, names *lockNames) bool {
+	wantsExpiry := item.timer != nil || keepTTL
+	return h.LockNames && !h.Break && wantsExpiry && lockqueue.HasContenderForm(key, item.Value) && names.mayInclude(key)
+}
+
 // lockRefusal checks a command with this head that writes an item over `old`. Both may be nil: a delete is never refused.
-func (h Head) lockRefusal(key string, item, old *Item) LockRefusal {
+func (h Head) lockRefusal(key string, item, old *Item, keepTTL bool, names *lockNames) LockRefusal {
 	isEnforced := h.Guarded || old.role() == roleGuarded
-	switch {
-	case item == nil || !isEnforced || keepsToken(key, item, old):
+	if item == nil || !isEnforced {
 		return 0
-	case h.marks(key, item) && !lockqueue.IsFirstValue(item.Value):
+	}
+
+	isKept := keepsToken(key, item, old)
+	claimsPlace := h.marks(key, item) || h.mayMeanLock(key, item, keepTTL, names)
+	switch {
+	case isKept && h.Break && h.LockNames: // after the key has expired, the same request stores plain data, so it must never keep a lock
+		return TokenDropped
+	case isKept:
+		return 0
+	case claimsPlace && !lockqueue.IsFirstValue(item.Value):
 		return TokenLost
 	case LockToken(key, old) != 0 && !h.Break:
 		return TokenDropped

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 	"time"
 
@@ -110,5 +111,52 @@ func TestASnapshotKeepsGuardsRefusalsAndMarks(t *testing.T) {
 	}
 	if r := transact(t, s, read); !r.Repeat || !r.Txn.Steps[0].Lock {
 		t.Errorf("the retry of a read returned %+v with %+v", r, r.Txn)
+	}
+}
+
+var (
+	namedWrite = Head{Strict: true, Explicit: true, Guarded: true, LockNames: true}
+	namedMark  = Head{Strict: true, Explicit: true, Guarded: true, LockNames: true, Lock: true}
+)
+
+func TestALogBelowTheLevelOfLockNamesReplaysByItsOwnRule(t *testing.T) {
+	s := New()
+	apply(t, s, contend(guardedMark, 0))
+	kept := apply(t, s, contend(Head{Break: true}.Guard(), 1))
+	isStillHeld := tokenIn(s) == 1
+	apply(t, s, Command{Op: Delete, Key: "job/a"})
+	stored := apply(t, s, contend(Head{}.Guard(), 1))
+	if !kept.Done || !isStillHeld || !stored.Done || s.StateLevel() >= format.LockNames {
+		t.Errorf("the writes returned %+v and %+v; the first has kept the lock: %v; the level is %d", kept, stored, isStillHeld, s.StateLevel())
+	}
+}
+
+func TestTheNameOfALockFromBeforeTheUpgradeOutlastsItsKeysAndASnapshot(t *testing.T) {
+	s := New()
+	apply(t, s, contend(guardedMark, 0))
+	other := contend(namedMark, 0)
+	other.Key = "other/a"
+	apply(t, s, other)
+	apply(t, s, Command{Op: Delete, Key: "job/a"})
+
+	var file bytes.Buffer
+	restored := New()
+	if err := errors.Join(s.Freeze()(&file), restored.Restore(&file)); err != nil || restored.StateLevel() != format.LockNames {
+		t.Fatalf("the restored store has the level %d: %v", restored.StateLevel(), err)
+	}
+	if r := apply(t, restored, contend(namedWrite, 1)); r.Refusal != TokenLost {
+		t.Errorf("the unmarked write of the former holder returned %+v", r)
+	}
+}
+
+func TestALockBeyondTheLimitOfNamesIsStillProtected(t *testing.T) {
+	s := New()
+	for hash := range uint64(lockNamesMax) {
+		s.lockNames.add(hash)
+	}
+	apply(t, s, contend(namedMark, 0))
+	apply(t, s, Command{Op: Delete, Key: "job/a"})
+	if r := apply(t, s, contend(namedWrite, 1)); r.Refusal != TokenLost || s.lockNames.hashes.Len() != lockNamesMax {
+		t.Errorf("the unmarked write of the former holder returned %+v, and the store has %d names", r, s.lockNames.hashes.Len())
 	}
 }

@@ -151,6 +151,12 @@ func (r *snapshotReader) state() (state, error) {
 			return s, err
 		}
 	}
+	if level >= format.LockNames {
+		err = s.lockNames.read(r)
+		if err != nil {
+			return s, err
+		}
+	}
 	if s.timers.count == 0 && s.timers.now != 0 {
 		return s, r.damaged("the snapshot has a clock, but no key that expires")
 	}

@@ -83,13 +83,18 @@ type state struct {
 	chain    chain
 	timers   timers
 
+	lockNames lockNames
+
 	itemsBytes int64     // see StateBytes
 	changes    *[]Change // of the entry that is being applied
 	changesMax int       // see Observer
 }
 
 func newState(sessionsMax int) state {
-	return state{items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax), timers: newTimers(), changes: new([]Change)}
+	return state{
+		items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax), timers: newTimers(), changes: new([]Change),
+		lockNames: lockNames{hashes: new(btree.Set[uint64])},
+	}
 }
 
 // copy returns a copy that later changes of s do not affect. Both share the unchanged tree nodes. The caller must hold the
@@ -99,6 +104,7 @@ func (s *state) copy() state {
 	c.changes = new([]Change)
 	c.items, c.sessions = s.items.Copy(), s.sessions.copy()
 	c.timers.byEnd = s.timers.byEnd.Copy()
+	c.lockNames.hashes = s.lockNames.hashes.Copy()
 	return c
 }
 
@@ -199,6 +205,10 @@ func prepare(e raft.Entry) (write, error) {
 
 // apply executes a command if its condition is true.
 func (s *state) apply(result Result, w write) Result {
+	if w.command.LockNames {
+		s.lockNames.noteEarlierLocks(&s.timers)
+	}
+
 	switch {
 	case w.txn != nil:
 		return s.applyTxn(result, w.txn)
@@ -231,12 +241,13 @@ func (s *state) apply(result Result, w write) Result {
 		c.IfNoneMatch && existed:
 		return result
 	}
-	result.Refusal = c.lockRefusal(c.Key, w.item, old)
+	result.Refusal = c.lockRefusal(c.Key, w.item, old, c.KeepTTL, &s.lockNames)
 	if result.Refusal != 0 {
 		return result
 	}
 	result.Done, result.Current = true, 0
 	s.replace(c.Key, w.item)
+	s.lockNames.noteWrite(c.Head, c.Key, w.item)
 	if w.item != nil {
 		result.Current = w.item.ModIndex
 	}

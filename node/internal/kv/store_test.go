@@ -71,7 +71,7 @@ func TestACommandThatIsNotUnderstoodIsNotApplied(t *testing.T) {
 		command []byte
 		says    string
 	}{
-		"command of the next format level": {[]byte{10, 1, 0, 'x'}, "entry 2 of the log needs raftd of format level 10 or newer, and this build has level 9"},
+		"command of the next format level": {[]byte{11, 1, 0, 'x'}, "entry 2 of the log needs raftd of format level 11 or newer, and this build has level 10"},
 		"unknown op":                       {[]byte{1, 77, 0, 0, 1, 'k', 0, 0, 0, 0, 0}, "install the newest raftd"},
 		"unknown flag":                     {[]byte{1, 1, 1 << 5, 0, 1, 'k', 0, 0, 0, 0, 0}, "install the newest raftd"},
 		"empty command":                    {nil, "install the newest raftd"},

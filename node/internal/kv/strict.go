@@ -9,7 +9,7 @@ import (
 
 // A strict command is an ordinary command or transaction behind a head:
 //
-//	level, kindStrict  1 byte each; the level is format.Strict, format.Explicit with Explicit, or format.Guarded with Guarded
+//	level, kindStrict  1 byte each; the level is format.Strict, or the highest that a field of Head requires
 //	length, ClientKey  length in 1 byte
 //	mark, Owner        with Explicit: 1 byte, and 8 bytes; the mark is 0, markLock or markBreak
 //
@@ -48,6 +48,10 @@ type Head struct {
 	Guarded bool
 	// Break lets a write turn a contender into plain data. It needs Guarded, and excludes Lock.
 	Break bool
+
+	// LockNames makes the store remember the name of each lock, and check the token of an expiring write under such a name even without
+	// Lock. It also refuses a Break that would keep the token. LockNames needs Guarded, and format level format.LockNames on every node.
+	LockNames bool
 }
 
 // Guard returns the head with Guarded and all that this needs.
@@ -75,6 +79,8 @@ func (h Head) append(b []byte) []byte {
 
 	level := format.Strict
 	switch {
+	case h.LockNames:
+		level = format.LockNames
 	case h.Guarded:
 		level = format.Guarded
 	case h.Explicit:
@@ -91,13 +97,14 @@ func (h Head) append(b []byte) []byte {
 // cutHead returns an encoded command without its head. A command without a valid head stays as it is.
 func cutHead(command []byte) (rest []byte, h Head) {
 	level := Level(command)
-	hasHead := level >= format.Strict && level <= format.Guarded && len(command) >= strictHeadBytes && command[1] == kindStrict
+	hasHead := level >= format.Strict && level <= format.LockNames && len(command) >= strictHeadBytes && command[1] == kindStrict
 	if !hasHead {
 		return command, Head{}
 	}
 
 	r := reader{rest: command[2:]}
 	h = Head{Strict: true, ClientKey: string(r.bytes(r.number(1))), Explicit: level >= format.Explicit, Guarded: level >= format.Guarded}
+	h.LockNames = level >= format.LockNames
 	var mark uint64
 	if h.Explicit {
 		mark = r.number(1)
@@ -111,15 +118,14 @@ func cutHead(command []byte) (rest []byte, h Head) {
 	return r.rest, h
 }
 
-// Relaxed returns an encoded command without Guarded, for a cluster with a member below format.Guarded.
-func Relaxed(command []byte) (relaxed []byte, wasGuarded bool) {
+// Relaxed returns an encoded command without LockNames, for a cluster with a member below format.LockNames.
+func Relaxed(command []byte) (relaxed []byte, differs bool) {
 	rest, h := cutHead(command)
-	if !h.Guarded {
+	if !h.LockNames {
 		return command, false
 	}
 
-	h.Guarded = false
-	h.Break = false
+	h.LockNames = false
 	return append(h.append(nil), rest...), true
 }
 
@@ -129,6 +135,8 @@ func (h Head) check(idempotencyKey string) error {
 		return fmt.Errorf("%w: the fields Lock and Owner need Explicit, which needs Strict", ErrMalformed)
 	case h.Guarded && !h.Explicit, h.Break && (!h.Guarded || h.Lock):
 		return fmt.Errorf("%w: the field Break excludes Lock, and needs Guarded, which needs Explicit", ErrMalformed)
+	case h.LockNames && !h.Guarded:
+		return fmt.Errorf("%w: the field LockNames needs Guarded", ErrMalformed)
 	case h.ClientKey != "" && (!h.Strict || idempotencyKey == ""):
 		return fmt.Errorf("%w: the field ClientKey needs Strict and an idempotency key", ErrMalformed)
 	case len(h.ClientKey) > IdempotencyKeyBytesMax:

@@ -25,6 +25,7 @@ func (s *state) applyTxn(result Result, t *Txn) Result {
 			r.Existed = r.Deleted > 0
 		case step.Op != Get:
 			s.replace(step.Key, step.item)
+			s.lockNames.noteWrite(t.Head, step.Key, step.item)
 		}
 	}
 	return result
@@ -104,7 +105,7 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 			written[step.Key] = step.item
 		case step.Op == Put, step.Op == Delete:
 			step.item = t.written(step.Key, step.item, item, step.KeepTTL)
-			result.Refusal = t.lockRefusal(step.Key, step.item, item)
+			result.Refusal = t.lockRefusal(step.Key, step.item, item, step.KeepTTL, &s.lockNames)
 			if result.Refusal != 0 {
 				result.Txn.Refused = i + 1
 				return result, nil

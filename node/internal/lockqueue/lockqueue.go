@@ -18,7 +18,8 @@ import (
 )
 
 // HeaderLock says whether a write creates a contender: "true" or "false". Without it, only a PUT with If-None-Match whose value
-// IsFirstValue does. "false" also lets the write turn a contender into plain data. The reply to the GET of a contender has "true".
+// IsFirstValue does. "false" also lets the write turn a contender into plain data, or store data with a token beside a lock.
+// The reply to the GET of a contender has "true".
 const HeaderLock = "Raft-Lock"
 
 // HeaderContender is a header of a list of NAME/. Its value is the RANDOM of a contender, or OnlyHolder. The node may then leave out all keys

@@ -9,8 +9,8 @@ import (
 	"raftlab/node/internal/lockqueue"
 )
 
-// This file chooses the kv.Head of a write. A write has only the level that makes a difference to it, because the first guarded command
-// closes the way back to the previous release.
+// This file chooses the kv.Head of a write. A write has only the level that makes a difference to it, because the first command of the latest
+// level closes the way back to the previous release.
 
 // headOf returns the head that the caller and the headers of a write need, before its steps are known. It converts the idempotency key of the
 // command into that of its caller.
@@ -63,8 +63,9 @@ func declareRole(x *exchange, c *kv.Command) *failure {
 		return notAContender()
 	}
 
-	c.Break = c.Break && mayReplaceContender(write) && !c.IfNoneMatch
-	if !c.Break && !resemblesContender(write) {
+	resembles := resemblesContender(write)
+	c.Break = c.Break && (resembles || mayReplaceContender(write) && !c.IfNoneMatch)
+	if !c.Break && !resembles {
 		return nil
 	}
 
@@ -72,6 +73,7 @@ func declareRole(x *exchange, c *kv.Command) *failure {
 	joinsWithoutHeader := x.r.Header.Get(lockqueue.HeaderLock) == "" && c.IfNoneMatch && lockqueue.IsFirstValue(c.Value)
 	c.Lock = c.Lock || joinsWithoutHeader
 	c.Head = c.Guard()
+	c.LockNames = resembles
 	return nil
 }
 
@@ -80,7 +82,8 @@ func encodeTxn(t *kv.Txn, headers kv.Command, sizeHint int) ([]byte, error) {
 	t.IdempotencyKey = headers.IdempotencyKey
 	t.Since = headers.Since
 	t.Head = headers.Head
-	t.Lock = t.Lock && hasStep(t, resemblesContender)
+	t.LockNames = hasStep(t, resemblesContender)
+	t.Lock = t.Lock && t.LockNames
 	t.Break = t.Break && hasStep(t, mayReplaceContender)
 	switch {
 	case t.Break || hasStep(t, needsGuard):
@@ -105,10 +108,12 @@ func needsExplicit(s kv.Step) bool {
 func lockRefused(refusal kv.LockRefusal, key string) *failure {
 	if refusal == kv.TokenLost {
 		return refuse(http.StatusPreconditionFailed, "condition_failed",
-			"nothing was done: key %q is not a contender with this token, so its place in the lock's queue is lost; to queue again, write a new key with the token 0", key)
+			"nothing was done: key %q is not a contender with this token, so its place in the lock's queue is lost; to queue again, write a new key with the token 0. "+
+				"If the value is plain data, send %s: false", key, lockqueue.HeaderLock)
 	}
 	return refuse(http.StatusConflict, "key_is_lock", "nothing was done: key %q belongs to a lock or an election, and this write would drop its token. "+
-		`Write {"token":TOKEN,"value":…} with a ttl to keep the lock; to break it, delete the key or send %s: false`, key, lockqueue.HeaderLock)
+		`To keep the lock, write {"token":TOKEN,"value":…} with a ttl and %s: true; to break it, delete the key, or send %[2]s: false with a value that lacks the token`,
+		key, lockqueue.HeaderLock)
 }
 
 func hasStep(t *kv.Txn, is func(kv.Step) bool) bool {

@@ -64,10 +64,24 @@ func TestAnExpiredHolderCannotReturnToTheQueue(t *testing.T) {
 	do(t, m, "DELETE", "/v1/kv/job/a", "").want(t, 200)
 
 	for _, value := range []string{second, `{"token":999999}`} {
-		do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", value, "Raft-Lock", "true").wantError(t, 412, "condition_failed")
-		txn(t, m, fmt.Sprintf(`{"then":[{"put":"job/a","value":%q,"ttl":"1h"}]}`, value), "Raft-Lock", "true").wantError(t, 412, "condition_failed")
+		for _, mark := range [][]string{{"Raft-Lock", "true"}, nil} {
+			do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", value, mark...).wantError(t, 412, "condition_failed")
+			txn(t, m, fmt.Sprintf(`{"then":[{"put":"job/a","value":%q,"ttl":"1h"}]}`, value), mark...).wantError(t, 412, "condition_failed")
+		}
 	}
 	do(t, m, "GET", "/v1/kv/job/a", "").want(t, 404)
+}
+
+func TestDataWithATokenNeedsTheHeaderOnlyIfItExpiresBesideALock(t *testing.T) {
+	m := startOne(t, nil)
+	do(t, m, "PUT", "/v1/kv/job/a?ttl=1h", `{"token":0}`, "Raft-Lock", "true").want(t, 200)
+
+	for _, path := range []string{"logins/ada?ttl=1h", "job/below/ada?ttl=1h", "job/highest"} {
+		do(t, m, "PUT", "/v1/kv/"+path, `{"token":1}`).want(t, 200)
+	}
+	do(t, m, "PUT", "/v1/kv/job/data?ttl=1h", `{"token":1}`).wantError(t, 412, "condition_failed")
+	do(t, m, "PUT", "/v1/kv/job/data?ttl=1h", `{"token":1}`, "Raft-Lock", "false", "If-None-Match", "*").want(t, 200)
+	do(t, m, "DELETE", "/v1/kv?all=true", "").wantIn(t, `"deleted":4,"kept":1`)
 }
 
 func TestOnlyTheHeaderLetsAWriteTurnAContenderIntoData(t *testing.T) {

@@ -127,7 +127,7 @@ func (k *keyHandler) propose(x *exchange, operation string, command []byte, p pa
 	defer cancel()
 	applied, err := k.node.Propose(ctx, command)
 	if errors.Is(err, node.ErrMemberTooOld) { // during an upgrade, the write has the meaning that it had in the previous release
-		if relaxed, wasGuarded := kv.Relaxed(command); wasGuarded {
+		if relaxed, differs := kv.Relaxed(command); differs {
 			applied, err = k.node.Propose(ctx, relaxed)
 		}
 	}
