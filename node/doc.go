@@ -17,7 +17,7 @@
 //   - Node.write owns the log. One fsync makes all waiting writes durable.
 //   - Node.apply owns the state machine. A slow command delays neither heartbeats nor elections.
 //
-// Other goroutines write and send snapshots, and watch the free disk space. The transport has its own goroutines.
+// Other goroutines write and send snapshots, remove old log files, and watch the free disk space. The transport has its own goroutines.
 //
 // # Where to start reading
 //
@@ -25,6 +25,7 @@
 // subjects of the other files:
 //
 //	node.go, log_goroutine.go, apply_goroutine.go    the three goroutines; mailbox.go connects them
+//	log_housekeeping.go                              beginning and removing log files after a batch is acknowledged
 //	propose.go, forward.go                           requests at the leader, and from a follower to the leader
 //	caller.go                                        requests whose caller no longer waits
 //	snapshot_manager.go, snapshot_check.go           writing, sending, receiving and checking snapshots; backups

@@ -44,7 +44,8 @@ const syncMarkDelay = time.Second
 func (n *Node) write() {
 	defer n.done.Done()
 
-	err := n.writeBatches()
+	keeper := n.startHousekeeping()
+	err := errors.Join(n.writeBatches(keeper), keeper.stop())
 	if err != nil && !n.leaveIfFilesLost() {
 		n.fail(fmt.Errorf("node: write the log: %w", err))
 	}
@@ -54,7 +55,7 @@ func (n *Node) write() {
 }
 
 // writeBatches returns nil when the node stops, or has lost its files.
-func (n *Node) writeBatches() error {
+func (n *Node) writeBatches(keeper *housekeeping) error {
 	w := driver.Writer{Log: n.storage, Publish: n.snapshots.publish}
 	pause := time.NewTimer(syncMarkDelay)
 	defer pause.Stop()
@@ -68,12 +69,15 @@ func (n *Node) writeBatches() error {
 				return nil
 			}
 			continue
+		case err := <-keeper.failed:
+			return err
 		case <-n.disk.wake:
 		case <-pause.C:
 			if log, ok := n.storage.(markedLog); ok {
 				if err := log.SyncMark(); err != nil {
 					return err
 				}
+				keeper.noteProgress()
 			}
 			continue
 		}
@@ -82,10 +86,13 @@ func (n *Node) writeBatches() error {
 		if err != nil {
 			return err
 		}
-		pause.Reset(syncMarkDelay) // after the sync, or a slow disk would get a second one between two batches
 		if len(saved) > 0 {
 			n.inbox.put(func(in *driver.Inbox) { in.Saved = append(in.Saved, saved...) })
 		}
+		if err := keeper.afterBatch(&w); err != nil {
+			return err
+		}
+		pause.Reset(syncMarkDelay) // after the syncs, or a slow disk would get another one between two batches
 		if stopped {
 			return nil
 		}
@@ -105,7 +112,7 @@ func (n *Node) writeBatch(w *driver.Writer, batch driver.Queue) ([]raft.Save, er
 		}
 		n.timings.observe(appended.Sub(began), time.Since(appended))
 	}
-	return w.Finish()
+	return w.Finish(), nil
 }
 
 // syncOrWaitForSpace repeats a sync that fails because the disk is full. Meanwhile the node acknowledges no writes, and a leader

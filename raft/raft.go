@@ -209,6 +209,13 @@ func (in Persisted) step(r *Raft) error {
 	return nil
 }
 
+func (DiskProgress) step(r *Raft) error {
+	if r.role == Leader {
+		r.lead.stalledTicks = 0
+	}
+	return nil
+}
+
 func (in Applied) step(r *Raft) error {
 	if in.Index > r.returned {
 		panic(fmt.Sprintf("raft: %v applied entry %d, but Ready has returned entries only up to %d", r.config.ID, in.Index, r.returned))

@@ -87,5 +87,9 @@ type Persisted struct {
 	Snapshot  Index // the last entry that Save.Snapshot covers; zero if Save.Snapshot is nil
 }
 
+// DiskProgress reports that the disk has completed a write that belongs to no Save, such as that of a new log file. The Saves that wait
+// behind it are then no sign of a hung disk.
+type DiskProgress struct{}
+
 // Applied reports that the state machine has applied all entries up to Index.
 type Applied struct{ Index Index }

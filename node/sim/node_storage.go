@@ -78,7 +78,8 @@ func (m *node) synced() {
 
 // finish tells the driver what has been saved.
 func (m *node) finish() {
-	saved, err := m.writer.Finish()
+	saved := m.writer.Finish()
+	_, err := m.writer.DropCovered()
 	if err != nil {
 		m.checkStopped(err)
 		return

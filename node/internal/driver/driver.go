@@ -210,6 +210,9 @@ func (d *Driver) saved(saves []raft.Save) {
 	}
 }
 
+// DiskProgressed tells the Driver that the log has completed an fsync that belongs to no Save.
+func (d *Driver) DiskProgressed() { d.step(raft.DiskProgress{}) }
+
 // Stop answers all waiting callers. Proposed commands may still be committed, so their callers receive ErrUnknown.
 func (d *Driver) Stop() {
 	for _, p := range d.held {

@@ -30,7 +30,7 @@ func (q *Queue) Take() Queue {
 	return taken
 }
 
-// Writer writes batches to a Log. For each batch, call Append, Sync and Finish. One goroutine owns a Writer: in production
+// Writer writes batches to a Log. For each batch, call Append, Sync, Finish and DropCovered. One goroutine owns a Writer: in production
 // Node.write, in the simulator the event loop.
 type Writer struct {
 	Log Log
@@ -72,7 +72,7 @@ func (w *Writer) append(save *raft.Save) (dirty bool, err error) {
 		if err := w.Log.Reset(s.Index, s.Term); err != nil {
 			return false, err
 		}
-		w.drop = max(w.drop, s.Index) // the snapshot covers these entries, so Finish may delete their log files
+		w.drop = max(w.drop, s.Index) // the snapshot covers these entries, so DropCovered may delete their log files
 	}
 	same := hard == w.last
 	w.last = hard
@@ -91,19 +91,25 @@ func (w *Writer) append(save *raft.Save) (dirty bool, err error) {
 // succeed although data is missing ("Can applications recover from fsync failures?", ATC 2020).
 func (w *Writer) Sync() error { return w.Log.Sync() }
 
-// Finish deletes the log files that are no longer needed, and returns the Saves of the durable batch.
-func (w *Writer) Finish() ([]raft.Save, error) {
+// Finish returns the Saves of the durable batch.
+func (w *Writer) Finish() []raft.Save {
 	saved := w.saved
 	w.saved = nil
+	return saved
+}
+
+// DropCovered lets the log delete the entries that a snapshot covers, and reports whether there were any. It can take several fsyncs, so
+// the caller first acknowledges the batch.
+func (w *Writer) DropCovered() (dropped bool, err error) {
 	if w.drop == 0 {
-		return saved, nil
+		return false, nil
 	}
-	err := w.Log.DropPrefix(w.drop)
+	err = w.Log.DropPrefix(w.drop)
 	if errors.Is(err, wal.ErrFull) {
-		return saved, nil // the log has no space to record the deletion; the next batch tries again
+		return false, nil // the log has no space to record the deletion; the next batch tries again
 	}
 	w.drop = 0
-	return saved, err
+	return err == nil, err
 }
 
 // FullDiskRetryDelay is the delay between two attempts to write to a full disk.

@@ -38,26 +38,28 @@ func TestDeletingLogFilesIsRetriedAfterAFullDisk(t *testing.T) {
 	if err := w.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	saved, err := w.Finish()
-	if len(saved) != 1 || err != nil {
-		t.Fatalf("Finish returned %d Saves and error %v, want the durable Save", len(saved), err)
+	if saved := w.Finish(); len(saved) != 1 || len(log.dropped) != 0 {
+		t.Fatalf("Finish returned %d Saves after dropping %v, want the durable Save at once", len(saved), log.dropped)
+	}
+	if dropped, err := w.DropCovered(); dropped || err != nil {
+		t.Fatalf("on a full disk, DropCovered returned %v and error %v, want false and nil", dropped, err)
 	}
 	log.drop = nil
 	if dirty, err := w.Append(q.Take()); dirty || err != nil {
 		t.Fatalf("Append of an empty batch returned dirty %v and error %v, want false and nil", dirty, err)
 	}
-	if saved, err := w.Finish(); len(saved) != 0 || err != nil || len(log.dropped) != 2 || log.dropped[1] != 7 {
-		t.Fatalf("Finish returned %d Saves and error %v, want 0 and nil; DropPrefix was called for %v, want two calls, the second for entry 7", len(saved), err, log.dropped)
+	if dropped, err := w.DropCovered(); !dropped || err != nil || len(log.dropped) != 2 || log.dropped[1] != 7 {
+		t.Fatalf("DropCovered returned %v and error %v, want true and nil; DropPrefix was called for %v, want two calls, the second for entry 7", dropped, err, log.dropped)
 	}
-	if _, err := w.Finish(); err != nil || len(log.dropped) != 2 {
+	if _, err := w.DropCovered(); err != nil || len(log.dropped) != 2 {
 		t.Fatal("the Writer deleted the same entries twice:", log.dropped)
 	}
 	broken := errors.New("broken")
 	log.drop = broken
 	q.DropPrefix(9)
 	_, _ = w.Append(q.Take())
-	if _, err := w.Finish(); !errors.Is(err, broken) {
-		t.Fatal("Finish must return every error except wal.ErrFull, got:", err)
+	if _, err := w.DropCovered(); !errors.Is(err, broken) {
+		t.Fatal("DropCovered must return every error except wal.ErrFull, got:", err)
 	}
 }
 
@@ -92,8 +94,8 @@ func TestDropPrefixOfZeroKeepsTheTermAndVote(t *testing.T) {
 	if err := w.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	if saved, err := w.Finish(); len(saved) != 1 || err != nil {
-		t.Fatalf("Finish returned %d Saves and error %v, want 1 Save", len(saved), err)
+	if _, err := w.DropCovered(); len(w.Finish()) != 1 || err != nil {
+		t.Fatalf("the batch has not one Save, or DropCovered returned the error %v", err)
 	}
 	if err := log.Close(); err != nil {
 		t.Fatal(err)

@@ -164,9 +164,19 @@ func crashRun(t *testing.T, what string, rng *rand.Rand, o Sizes, calls, generat
 	created = true
 	m.states = []Recovered{{Identity: id}}
 	for range generations {
+		defers := rng.IntN(2) == 0
+		if defers {
+			l.DeferHousekeeping(func() {})
+		}
 		for range calls {
 			if err := m.step(rng, l); err != nil {
 				t.Fatalf("%s: a random call on the log returned the error %v", what, err)
+			}
+			if defers && rng.IntN(2) == 0 {
+				must(t, l.Rotate())
+			}
+			if defers && rng.IntN(10) == 0 {
+				must(t, l.RemoveDropped())
 			}
 		}
 		look()

@@ -58,6 +58,7 @@ func (l *Log) recover() (Recovered, error) {
 	l.head.identity = s.identity
 	l.base, l.last, l.state = s.base, s.last, s.state
 	l.begins, l.oldest = s.begins, found.segments[0]
+	l.firstKept.Store(s.begins[0].number)
 	l.end, l.synced, l.filled = tail.end, tail.end, int64(len(tail.data))
 	if l.file, err = l.fs.OpenWrite(filepath.Join(l.dir, segmentName(tail.head.number))); err != nil {
 		return Recovered{}, fmt.Errorf("wal: open segment: %w", err)
@@ -96,7 +97,7 @@ func (l *Log) repair(t tail, found listing) error {
 	if err := l.fs.SyncDir(l.dir); err != nil {
 		return err
 	}
-	if err := l.removeDropped(); err != nil {
+	if err := l.RemoveDropped(); err != nil {
 		return err
 	}
 	return l.writeMark()

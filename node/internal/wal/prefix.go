@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -91,23 +90,17 @@ func (l *Log) DropPrefix(to raft.Index) error {
 		}
 		l.begins = slices.Clone(l.begins[first.number-l.begins[0].number:])
 		l.base = first.base
+		l.firstKept.Store(first.number)
 	}
-	return l.removeDropped()
-}
+	if l.isDeferring {
+		return nil
+	}
 
-// removeDropped removes the files before begins[0], the oldest first. Each removal is durable before the next one begins, so a crash
-// never leaves a gap between files. Open can therefore report each gap as damage.
-func (l *Log) removeDropped() error {
-	for ; l.oldest < l.begins[0].number; l.oldest++ {
-		name := filepath.Join(l.dir, segmentName(l.oldest))
-		if err := l.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("wal: drop prefix: %w", err)
-		}
-		if err := l.fs.SyncDir(l.dir); err != nil {
-			return l.fail(fmt.Errorf("drop prefix: %w", err))
-		}
+	err := l.RemoveDropped()
+	if errors.Is(err, errRemovalNotDurable) {
+		return l.fail(err)
 	}
-	return nil
+	return err
 }
 
 // checkDropped returns an error if the first file that the log needs is missing. The last drop record names this file; without

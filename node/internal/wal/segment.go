@@ -93,8 +93,8 @@ func (h *segmentHead) decode(r record) error {
 func segmentID(salt, number uint64) uint64 { return salt + number }
 
 // createSegment creates a log file under a temporary name, and renames it when its header and its zeros are durable. A crash
-// therefore never leaves a log file with an incomplete header or with fewer than prealloc bytes.
-func createSegment(fs vfs.FS, dir string, h *segmentHead, prev uint32) (f vfs.File, end int64, crc uint32, err error) {
+// therefore never leaves a log file with an incomplete header or with fewer than prealloc bytes. It calls `synced` after each fsync.
+func createSegment(fs vfs.FS, dir string, h *segmentHead, prev uint32, synced func()) (f vfs.File, end int64, crc uint32, err error) {
 	name := filepath.Join(dir, segmentName(h.number))
 	temp := strings.TrimSuffix(name, segmentSuffix) + tempSuffix
 	head := h.record(prev)
@@ -127,12 +127,14 @@ func createSegment(fs vfs.FS, dir string, h *segmentHead, prev uint32) (f vfs.Fi
 	if err := f.Sync(); err != nil {
 		return nil, 0, 0, step(err)
 	}
+	synced()
 	if err := fs.Rename(temp, name); err != nil {
 		return nil, 0, 0, step(err)
 	}
 	if err := fs.SyncDir(dir); err != nil {
 		return nil, 0, 0, step(err)
 	}
+	synced()
 	return f, end, crc, nil
 }
 

@@ -30,20 +30,11 @@ func (l *Log) Sync() error {
 	l.synced = l.end
 	// The batch is durable now, so Sync returns nil, even if one of the next steps fails. The next call of any method then returns
 	// the error.
-	rotated := false
-	if l.end >= l.sizes.Segment {
-		switch err := l.rotate(); {
-		case err == nil:
-			rotated = true
-		case !errors.Is(err, ErrFull) && !errors.Is(err, errShortage): // without space or descriptors for a new file, the old one grows
-			_ = l.fail(err)
-			return nil
-		}
+	if err := l.writeMark(); err != nil && !vfs.IsFull(err) {
+		_ = l.fail(err)
 	}
-	if !rotated {
-		if err := l.writeMark(); err != nil && !vfs.IsFull(err) {
-			_ = l.fail(err)
-		}
+	if !l.isDeferring {
+		_ = l.Rotate()
 	}
 	return nil
 }
@@ -150,7 +141,7 @@ func (l *Log) SyncMark() error {
 func (l *Log) rotate() error {
 	head := segmentHead{number: l.head.number + 1, prealloc: uint32(l.sizes.Chunk), prevEnd: uint32(l.end),
 		identity: l.head.identity, state: l.state, last: l.last}
-	file, end, crc, err := createSegment(l.fs, l.dir, &head, l.prev)
+	file, end, crc, err := createSegment(l.fs, l.dir, &head, l.prev, l.noteSync)
 	if err != nil {
 		return err
 	}
@@ -162,6 +153,7 @@ func (l *Log) rotate() error {
 	if _, err := old.WriteAt(sealed, int64(head.prevEnd)); err != nil {
 		return errors.Join(err, old.Close())
 	}
+	defer l.noteSync()
 	return errors.Join(old.Sync(), old.Close())
 }
 

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -54,7 +55,7 @@ const (
 	maxFile = 3 << 30
 )
 
-// Log is an open log. Only one goroutine may use a Log.
+// Log is an open log. Only one goroutine may use a Log, except for RemoveDropped.
 //
 // After a failed write or fsync, the content of the disk is unknown ("Can applications recover from fsync failures?", ATC 2020).
 // Every method of Log then returns the same error, until the log is opened again. After ErrFull the log can still be used.
@@ -78,11 +79,15 @@ type Log struct {
 	last   Position
 	state  raft.HardState
 	begins begins // the files that the log needs, the active file last
-	oldest uint64 // number of the oldest file that may still exist
+	oldest uint64 // number of the oldest file that may still exist; only RemoveDropped uses it
 	// joined: the next batch must contain a cluster record, because SetCluster was called. emptied: the next batch must contain
 	// a reset record, because Reset was called.
 	joined, emptied bool
 	failure         error // if not nil, every method returns this error
+
+	firstKept      atomic.Uint64 // the files before this one may be removed
+	isDeferring    bool          // see DeferHousekeeping
+	rotationSynced func()        // likewise
 }
 
 // Create makes an empty log in a new or empty directory and opens it. The log is durable when Create returns.
@@ -147,7 +152,7 @@ func (l *Log) createFirst(head segmentHead) error {
 	}
 	head.number, head.prealloc = 1, uint32(l.sizes.Chunk)
 	l.head, l.state, l.base, l.last = head, head.state, head.last, head.last
-	l.file, l.end, l.prev, err = createSegment(l.fs, l.dir, &l.head, 0)
+	l.file, l.end, l.prev, err = createSegment(l.fs, l.dir, &l.head, 0, l.noteSync)
 	l.synced, l.filled = l.end, int64(l.head.prealloc)
 	l.begins, l.oldest = begins{{number: 1, base: l.base}}, 1
 	return err
