@@ -50,28 +50,31 @@ func leveled(own format.Level, peers map[raft.ID]format.Level, required *format.
 	}
 }
 
+// ofLevel10 begins a command of a level above format.Previous.
+const ofLevel10 = string(rune('0' + 10))
+
 func TestCommandIsRefusedUntilEveryMemberUnderstandsIt(t *testing.T) {
-	peers, required := map[raft.ID]format.Level{1: 9, 2: 9, 3: 8}, format.Level(0)
-	cl := newCluster(t, 3, leveled(9, peers, &required))
+	peers, required := map[raft.ID]format.Level{1: 10, 2: 10, 3: 9}, format.Level(0)
+	cl := newCluster(t, 3, leveled(10, peers, &required))
 	cl.elect(1)
 	last := cl.drivers[1].raft.LastIndex()
-	for _, has := range []format.Level{8, 0} {
+	for _, has := range []format.Level{9, 0} {
 		peers[3] = has
-		if f := cl.propose(1, "9x"); !errors.Is(f.err, ErrMemberTooOld) || !strings.Contains(f.err.Error(), "n3:8000") {
+		if f := cl.propose(1, ofLevel10+"x"); !errors.Is(f.err, ErrMemberTooOld) || !strings.Contains(f.err.Error(), "n3:8000") {
 			t.Fatalf("while member 3 has format level %d, the proposer got %+v, want ErrMemberTooOld with the address of member 3", has, f)
 		}
 	}
 	if cl.drivers[1].raft.LastIndex() != last || required != 0 {
 		t.Fatalf("after a refused command, the last index is %d and the transport requires format level %d; want %d and 0", cl.drivers[1].raft.LastIndex(), required, last)
 	}
-	peers[3] = 9
-	f := cl.propose(1, "9x")
+	peers[3] = 10
+	f := cl.propose(1, ofLevel10+"x")
 	cl.settle()
-	if !f.answered || f.err != nil || required != 9 {
-		t.Fatalf("after the upgrade the proposer got %+v, and the transport requires format level %d; want a result and level 9", f, required)
+	if !f.answered || f.err != nil || required != 10 {
+		t.Fatalf("after the upgrade the proposer got %+v, and the transport requires format level %d; want a result and level 10", f, required)
 	}
 	peers[3] = 0 // member 3 is down again; the command is allowed, because the log already uses its level
-	f = cl.propose(1, "9y")
+	f = cl.propose(1, ofLevel10+"y")
 	if cl.settle(); f.err != nil {
 		t.Fatalf("a command with a format level that the log already uses was refused: %v", f.err)
 	}
@@ -113,13 +116,13 @@ func TestEachCommandOfABatchIsRefusedIfAMemberIsTooOld(t *testing.T) {
 // An operator who starts only the first node that an error names would get the next error after that.
 func TestARefusalNamesTheNodeToUpgradeOrAllMissingNodes(t *testing.T) {
 	for want, peers := range map[string]map[raft.ID]format.Level{
-		"n3:8000 has level 8": {1: 9, 2: 0, 3: 8},
-		"n2:8000, n3:8000":    {1: 9},
+		"n3:8000 has level 9": {1: 10, 2: 0, 3: 9},
+		"n2:8000, n3:8000":    {1: 10},
 	} {
 		required := format.Level(0)
-		cl := newCluster(t, 3, leveled(9, peers, &required))
+		cl := newCluster(t, 3, leveled(10, peers, &required))
 		cl.elect(1)
-		f := cl.propose(1, "9x")
+		f := cl.propose(1, ofLevel10+"x")
 		if cl.settle(); !errors.Is(f.err, ErrMemberTooOld) || !strings.Contains(f.err.Error(), want) {
 			t.Errorf("the members have the levels %v, and the proposer got %v, want an error with %q", peers, f.err, want)
 		}

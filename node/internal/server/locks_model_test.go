@@ -67,7 +67,7 @@ func (m *lockModel) put(c *candidate, mark string, keepsTTL bool) (version uint6
 		named[lockqueue.HeaderLock] = mark
 	}
 	if m.random.IntN(2) == 0 {
-		named["Idempotency-Key"] = fmt.Sprint(m.name, len(m.sent))
+		named["Idempotency-Key"] = fmt.Sprint(m.name, "-", len(m.sent))
 	}
 	route := oneOf(m, "long", "short", "batch", "txn")
 	if c.token == 0 && route == "txn" {
