@@ -97,7 +97,7 @@ func (d *Driver) promoteLearners() {
 			continue
 		}
 		p, ok := d.raft.Progress(m.ID)
-		if ok && p.Active && p.State == raft.StateReplicate && p.Match >= d.raft.Committed() {
+		if ok && p.Active && p.State == raft.StateReplicate && p.Match >= d.raft.Committed() && d.hasRoomForState(m.ID) {
 			d.step(raft.ChangeMembership{Change: raft.Change{Type: raft.Promote, Member: m}})
 			return
 		}

@@ -16,7 +16,7 @@ var ErrMemoryFull = errors.New("node: data has reached its memory limit: only co
 // MemoryBudget limits the memory of a node, in bytes. A field that is zero sets no limit, except for CatchUp.
 type MemoryBudget struct {
 	// State limits the size of a SizedMachine. A leader with this limit refuses a command with ErrMemoryFull if it could exceed the State of
-	// any member. With this limit, a node also unloads its state before it loads a snapshot of the leader.
+	// any voter. With this limit, a node also unloads its state before it loads a snapshot of the leader.
 	State int64
 	// DuringSnapshot limits the commands that the leader accepts while it writes a snapshot. Until the snapshot is complete, the log
 	// cannot shrink, and replaced values stay in memory. Further commands of the same total size wait, and the rest get ErrOverloaded.
@@ -63,19 +63,35 @@ func (d *Driver) SetMemberMemory(id raft.ID, stateBytesMax int64) {
 	d.config.MemberMemory[id] = stateBytesMax
 }
 
-// smallestMemory returns the limit of the state, and the address of the member that has no more. Learners and members that are down count
-// too, because they will need the whole state.
+// smallestMemory returns the limit of the state, and the address of the member that has no more. Voters that are down count too, because
+// they will need the whole state. Learners do not: the cluster does not depend on them, and hasRoomForState keeps a small one a learner.
 func (d *Driver) smallestMemory() (stateBytesMax int64, address string) {
 	stateBytesMax = d.config.Memory.State
 	address = d.config.Address
 	for _, m := range d.members.Members {
 		told := d.config.MemberMemory[m.ID]
-		if told > 0 && told < stateBytesMax {
+		if !m.Learner && told > 0 && told < stateBytesMax {
 			stateBytesMax = told
 			address = m.Address
 		}
 	}
 	return stateBytesMax, address
+}
+
+// hasRoomForState reports whether a learner can become a voter without leaving the cluster unable to add data.
+func (d *Driver) hasRoomForState(id raft.ID) bool {
+	if d.sized == nil {
+		return true
+	}
+	used, _ := d.sized.StateBytes()
+	limit, _ := d.smallestMemory()
+	return !IsTooSmall(d.config.MemberMemory[id], used, limit)
+}
+
+// IsTooSmall reports whether a node with this MemoryBudget.State must not become a voter of a cluster with the given state and limit. The
+// state can exceed the limit a little, and a node that is as large as the smallest voter must still be able to replace it.
+func IsTooSmall(stateBytesMax, used, limit int64) bool {
+	return stateBytesMax > 0 && stateBytesMax < used && (limit == 0 || stateBytesMax < limit)
 }
 
 // holdForSnapshot reports whether the held commands must wait until the leader has written its snapshot.

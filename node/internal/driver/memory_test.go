@@ -178,3 +178,35 @@ func TestARememberedResultIsRefusedOnlyFarBeyondTheBudget(t *testing.T) {
 		t.Errorf("got the error %v at %d bytes, want ErrMemoryFull at about %d", refused, used, resultsSlackMin)
 	}
 }
+
+func TestALearnerLimitsNothingAndIsPromotedOnlyWithRoomForTheState(t *testing.T) {
+	cl := newCluster(t, 1, withBudget(MemoryBudget{State: 1 << 20}))
+	cl.elect(1)
+	leader := cl.drivers[1]
+	leader.Change(raft.Change{Type: raft.AddLearner, Member: raft.Member{ID: 2, Address: "n2:8000"}}, func(Applied, error) {})
+	leader.SetMemberMemory(2, 3000)
+	cl.settle()
+
+	got := cl.propose(1, command(t, "k", 5000))
+	if cl.settle(); !got.answered || got.err != nil {
+		t.Fatalf("beside a small learner that is down, the command got %+v", got)
+	}
+
+	cl.add(2, 0, raft.HardState{}, nil)
+	for _, limit := range []int64{3000, 30_000} {
+		leader.SetMemberMemory(2, limit)
+		for range 20 {
+			leader.Tick()
+			cl.settle()
+		}
+		if isVoter := leader.Status().Configuration.IsVoter(2); isVoter != (limit > 5000) {
+			t.Errorf("with room for %d bytes, the learner has become a voter: %v", limit, isVoter)
+		}
+	}
+}
+
+func TestANodeAsLargeAsTheSmallestVoterMayJoinAFullCluster(t *testing.T) {
+	if IsTooSmall(1000, 1010, 1000) {
+		t.Error("a full cluster cannot replace a node")
+	}
+}

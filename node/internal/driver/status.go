@@ -43,7 +43,7 @@ type Status struct {
 	Elections     uint64 // number of elections that this node started
 	Installs      uint64 // number of snapshots that this node received from a leader and installed since it started
 	Outrun        uint64 // how often this node, as the leader, could not keep the entries that a member needed after its snapshot
-	StateBytesMax int64  // the smallest MemoryBudget.State of the members; zero if this node has no limit
+	StateBytesMax int64  // the smallest MemoryBudget.State of this node and the voters; zero if this node has no limit
 	LeastMemory   string // the address of a member with this limit
 	DiskErr       error  // the error, if the log or the id of this start cannot be written now
 	NoInodes      bool   // the disk of this node has no free inode, so it accepts no new file

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/driver"
 	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
@@ -27,6 +28,15 @@ type Identity struct {
 	Cluster string `json:"cluster"` // 16 hexadecimal digits, or empty
 	Address string `json:"address"`
 	Removed bool   `json:"removed,omitempty"` // the cluster has removed this node
+
+	DataLimit int64 `json:"data_limit_bytes,omitempty"` // raftd_data_limit_bytes; 0 if the node has no limit, or does not tell
+}
+
+// newcomer is what a node that wants to join has told about itself.
+type newcomer struct {
+	id        raft.ID
+	level     format.Level
+	dataLimit int64
 }
 
 func hexID(id raft.ID) string { return fmt.Sprintf("%016x", uint64(id)) }
@@ -34,7 +44,7 @@ func hexID(id raft.ID) string { return fmt.Sprintf("%016x", uint64(id)) }
 func (a *adminHandler) identity(x *exchange) *failure {
 	status := a.node.Status()
 	x.Header().Set(format.Header, format.Text())
-	reply := Identity{ID: hexID(status.ID), Address: status.Address, Removed: status.Removed}
+	reply := Identity{ID: hexID(status.ID), Address: status.Address, Removed: status.Removed, DataLimit: status.StateBytesMax}
 	if status.Cluster != 0 {
 		reply.Cluster = status.Cluster.String()
 	}
@@ -123,12 +133,13 @@ func (a *adminHandler) learnConfiguration(ctx context.Context) *failure {
 // directory is lost.
 func (a *adminHandler) admitPeer(ctx context.Context, address string, p parameters) (changeReply, *failure) {
 	status := a.node.Status()
-	id, level, f := a.identify(ctx, address, status.Cluster)
+	joining, f := a.identify(ctx, address, status.Cluster)
 	if f != nil {
 		return changeReply{}, f
 	}
+	id := joining.id
 	reply := changeReply{ID: hexID(id)}
-	if f := a.refuseNode(ctx, status, raft.Member{ID: id, Address: address}, level, p.replace); f != nil {
+	if f := a.refuseNode(ctx, status, address, joining, p.replace); f != nil {
 		return reply, f
 	}
 	removed := false
@@ -165,15 +176,16 @@ func (a *adminHandler) addLearner(ctx context.Context, m raft.Member) *failure {
 }
 
 // refuseNode returns the reason why a node cannot become a member. It runs before any change, so that a refusal changes nothing.
-func (a *adminHandler) refuseNode(ctx context.Context, status node.Status, joining raft.Member, level format.Level, replace bool) *failure {
-	id, address := joining.ID, joining.Address
+func (a *adminHandler) refuseNode(ctx context.Context, status node.Status, address string, joining newcomer, replace bool) *failure {
+	id, level := joining.id, joining.level
+	dataBytes, _ := a.store.StateBytes()
 	member, isMember := status.Configuration.Find(id)
 	other, taken := memberAt(status.Configuration, address)
 	switch {
 	case isMember && !sameAddress(member, address):
 		// If a member has moved to a new address, the leader updates the configuration. But if a node with the same id still
 		// answers at the old address, the member has not moved.
-		if old, _, f := a.identify(ctx, member.Address, status.Cluster); f == nil && old == id {
+		if old, f := a.identify(ctx, member.Address, status.Cluster); f == nil && old.id == id {
 			return refuse(http.StatusConflict, "member_exists", "the node at %s is already a member under another address, %s; to change the address, remove the member first", address, member.Address)
 		}
 	case taken && other.ID != id && !replace:
@@ -182,6 +194,9 @@ func (a *adminHandler) refuseNode(ctx context.Context, status node.Status, joini
 	case !isMember && level < status.FormatLevel:
 		return refuse(http.StatusConflict, memberTooOld,
 			"the node at %s supports format level %d, but this cluster's log needs level %d: upgrade raftd there before it joins", address, level, status.FormatLevel)
+	case !status.Configuration.IsVoter(id) && driver.IsTooSmall(joining.dataLimit, dataBytes, status.StateBytesMax):
+		return refuse(http.StatusConflict, "too_little_memory",
+			"the node at %s has room for %d bytes of data, but this cluster has %d bytes: give that node more memory, or delete data", address, joining.dataLimit, dataBytes)
 	}
 	return nil
 }
@@ -302,22 +317,22 @@ func changeFailed(ctx context.Context, err error) *failure {
 
 const identityTimeout = 2 * time.Second
 
-// identify gets the id and the format level of a node. identify returns a failure if the node belongs to another cluster.
-func (a *adminHandler) identify(ctx context.Context, address string, ours raft.ClusterID) (raft.ID, format.Level, *failure) {
+// identify asks a node about itself. identify returns a failure if the node belongs to another cluster.
+func (a *adminHandler) identify(ctx context.Context, address string, ours raft.ClusterID) (newcomer, *failure) {
 	if status := a.node.Status(); address == status.Address {
-		return status.ID, format.Latest, nil
+		return newcomer{status.ID, format.Latest, status.StateBytesMax}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()
 	response, err := a.nodes.get(ctx, address, IdentityPath)
 	if err != nil {
 		// The joining node may still be starting. Status 503 tells the client to try again.
-		return 0, 0, unavailable("peer_unreachable", "no response from %s: %v; check that the node is running and reachable from this node", address, err)
+		return newcomer{}, unavailable("peer_unreachable", "no response from %s: %v; check that the node is running and reachable from this node", address, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
 	if err != nil {
-		return 0, 0, unavailable("peer_unreachable", "the response from %s was truncated: %v; try again", address, err)
+		return newcomer{}, unavailable("peer_unreachable", "the response from %s was truncated: %v; try again", address, err)
 	}
 	var identity Identity
 	err = json.Unmarshal(body, &identity)
@@ -326,15 +341,15 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 	starting := response.Header.Get(format.Header) != "" && identity.ID == ""
 	switch {
 	case starting || response.StatusCode >= http.StatusInternalServerError:
-		return 0, 0, unavailable("peer_unreachable", "the node at %s is not ready yet (status %d); try again", address, response.StatusCode)
+		return newcomer{}, unavailable("peer_unreachable", "the node at %s is not ready yet (status %d); try again", address, response.StatusCode)
 	case err != nil || idErr != nil || id == 0 || response.StatusCode != http.StatusOK:
-		return 0, 0, refuse(http.StatusBadRequest, "not_a_member", "the server at %s is not raftd (status %d)", address, response.StatusCode)
+		return newcomer{}, refuse(http.StatusBadRequest, "not_a_member", "the server at %s is not raftd (status %d)", address, response.StatusCode)
 	}
 	if identity.Cluster != "" && identity.Cluster != ours.String() {
-		return 0, 0, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster (%s); a node started without --join bootstraps its own cluster; "+
+		return newcomer{}, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster (%s); a node started without --join bootstraps its own cluster; "+
 			"to add it, start it with an empty data directory and --join %s", address, identity.Cluster, ours, a.node.Status().Address)
 	}
-	return raft.ID(id), format.Announced(response.Header), nil
+	return newcomer{raft.ID(id), format.Announced(response.Header), identity.DataLimit}, nil
 }
 
 func (a *adminHandler) peers(x *exchange) *failure {

@@ -188,7 +188,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raftd_data_bytes", "Estimated memory used by keys, values and stored transaction results.", float64(used))
 	gauge("raftd_results_bytes", "Part of raftd_data_bytes used by stored transaction results.", float64(c.store.ResultsBytes()))
 	if s.StateBytesMax > 0 {
-		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which the leader refuses writes that add data: the smallest limit of the members.", float64(s.StateBytesMax))
+		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which the leader refuses writes that add data: the smallest limit of this node and the voters.", float64(s.StateBytesMax))
 	}
 	counter("raft_followers_outrun_total", "Times that a follower needed another snapshot, because this leader could not keep the writes during the last one.", float64(s.Outrun))
 	sessions, oldest := c.store.Sessions()

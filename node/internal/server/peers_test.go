@@ -432,3 +432,26 @@ func TestAReplacementThatIsOnlyHalfDoneIsNotReportedAsRefused(t *testing.T) {
 	}
 	callHandler(m.server, "PUT", "/__pyraft/peer/"+fresh.address+"?replace", "").wantError(t, 504, "change_pending")
 }
+
+func TestANodeWithTooLittleMemoryForTheDataCannotJoin(t *testing.T) {
+	m, fake := startFake(t, nil)
+	do(t, m, "PUT", "/k", strings.Repeat("x", 10_000)).want(t, 200)
+	dataBytes, _ := m.store.StateBytes()
+	fake.change = func(_ context.Context, c raft.Change) (node.Applied, error) {
+		t.Errorf("the node proposed the change %v %d", c.Type, c.Member.ID)
+		return node.Applied{}, node.ErrStopped
+	}
+	small := start(t, newNetwork(), 9, 0, func(c *Config) {
+		limited := newFake(c.Node)
+		limited.changeStatus(func(s node.Status) node.Status {
+			s.StateBytesMax = 9000
+			return s
+		})
+		c.Node = limited
+	})
+
+	f := do(t, m, "PUT", "/__pyraft/peer/"+small.address, "").wantError(t, 409, "too_little_memory")
+	if !strings.Contains(f.Message, "9000 bytes") || !strings.Contains(f.Message, fmt.Sprint(dataBytes, " bytes")) {
+		t.Errorf("the message lacks a size: %s", f.Message)
+	}
+}
