@@ -23,6 +23,8 @@ type keyHandler struct {
 
 	uploads, renewals *bodyBudget // for large bodies; see keyHandler.budgetFor
 
+	batchedPuts *semaphore.Weighted // limits the running PUTs of all batches, each of which needs a goroutine as a connection does
+
 	waiting    atomic.Int64 // 1 for each watch, and readWeight for each read that waits for min_index
 	waitingMax int64
 	readWeight int64
@@ -42,7 +44,8 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 	return keyHandler{
 		shared: common, inFlightMax: int64(c.InFlightMax),
 		uploads: newBodyBudget(c.LargeValuesMax), renewals: newBodyBudget(kv.ValueBytesMax),
-		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
+		batchedPuts: semaphore.NewWeighted(int64(max(min(connections, c.InFlightMax)/2, batchPutsMax))),
+		waitingMax:  max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
 		streams: &sharedStreams{byName: map[streamName]*watchSet{}},
@@ -218,7 +221,7 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 
 // sendValue sends a large value. Once the key has another value, only the reply keeps the old one in memory, and must pay for it.
 func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
-	k.sendReply(x, servedType(item), item.Value, func() bool {
+	k.sendReply(x, http.StatusOK, servedType(item), item.Value, func() bool {
 		now, _, _ := k.store.Get(key)
 		return now.ModIndex == item.ModIndex || x.reply.tryReserve(k.values, len(item.Value))
 	})

@@ -20,7 +20,7 @@ import (
 
 const (
 	batchPath = "/v1/batch"
-	// A batch is for small values, so it needs no reservation of memory.
+	// A batch is for small values, so its body needs no reservation of memory.
 	batchBytesMax = largeValue - 1
 	batchPutsMax  = 128
 )
@@ -28,11 +28,53 @@ const (
 // serveBatch serves POST /v1/batch. Each PUT passes the router like a request of its own, and so has its own rights, limits, idempotency key
 // and log entry.
 func (s *Server) serveBatch(x *exchange) *failure {
-	puts, p, f := s.keys.readBatch(x)
-	if f != nil || x.code != 0 {
+	k := &s.keys
+	p, f := parseParameters(x.r, "timeout", "redirect")
+	switch {
+	case f != nil:
+		return f
+	case k.redirects(x, p):
+		return k.sendToLeader(x, p)
+	case x.r.Header.Get("Idempotency-Key")+x.r.Header.Get("If-Match")+x.r.Header.Get("If-None-Match") != "":
+		return refuse(http.StatusBadRequest, "bad_parameter", `a batch takes no Idempotency-Key or condition; put them in each write's "headers"`)
+	case !k.admit(x):
+		return nil
+	}
+	defer k.release(x)
+
+	body, f := k.readBatch(x, p)
+	if f != nil {
 		return f
 	}
+	status, reply, f := s.runBatch(x, p, body)
+	if f != nil {
+		return f
+	}
+	k.sendBuiltWithStatus(x, k.results, status, reply)
+	return nil
+}
 
+// runBatch executes the PUTs of a batch as soon as the node has room for all of them. Only then does it parse the body, which multiplies its size.
+func (s *Server) runBatch(x *exchange, p parameters, body []byte) (status int, encoded []byte, f *failure) {
+	k := &s.keys
+	k.inFlight.Add(-1) // each PUT counts by itself
+	defer k.inFlight.Add(1)
+
+	putsMax := int64(min(bytes.Count(body, []byte("{")), batchPutsMax))
+	if !k.batchedPuts.TryAcquire(putsMax) {
+		ctx, cancel := k.deadline(x, p)
+		err := k.batchedPuts.Acquire(ctx, putsMax)
+		cancel()
+		if err != nil {
+			return 0, nil, tooMany("nothing was done: this node is running too many batches; slow down and try again")
+		}
+	}
+	defer k.batchedPuts.Release(putsMax)
+
+	puts, f := parseBatch(body)
+	if f != nil {
+		return 0, nil, f
+	}
 	replies := make([]batchedReply, len(puts))
 	var running sync.WaitGroup
 	for i := range puts {
@@ -42,7 +84,7 @@ func (s *Server) serveBatch(x *exchange) *failure {
 	x.writes = x.conn != nil
 
 	reply := putbatch.Reply{Results: make([]putbatch.Result, len(puts))}
-	status := http.StatusOK
+	status = http.StatusOK
 	var latest int // the write with the highest index, whose position the reply tells
 	for i, r := range replies {
 		reply.Results[i] = putbatch.Result{Status: r.status, Error: r.failure}
@@ -61,47 +103,32 @@ func (s *Server) serveBatch(x *exchange) *failure {
 			x.Header()[name] = values
 		}
 	}
-	s.json(x, status, reply)
-	return nil
+	return status, jsonLine(reply), nil
 }
 
-// readBatch returns the PUTs of a batch, unless it has refused or redirected the request.
-func (k *keyHandler) readBatch(x *exchange) ([]putbatch.Put, parameters, *failure) {
-	p, f := parseParameters(x.r, "timeout", "redirect")
-	switch {
-	case f != nil:
-		return nil, p, f
-	case k.redirects(x, p):
-		return nil, p, k.sendToLeader(x, p)
-	case x.r.Header.Get("Idempotency-Key")+x.r.Header.Get("If-Match")+x.r.Header.Get("If-None-Match") != "":
-		return nil, p, refuse(http.StatusBadRequest, "bad_parameter", `a batch takes no Idempotency-Key or condition; put them in each write's "headers"`)
-	case !k.admit(x):
-		return nil, p, nil
-	}
-	defer k.release(x)
-
-	var body []byte
+// readBatch returns the body of a batch.
+func (k *keyHandler) readBatch(x *exchange, p parameters) (body []byte, f *failure) {
 	if x.r.ContentLength <= batchBytesMax {
 		body, f = k.awaitValue(x, p)
 	}
-	if f != nil {
-		return nil, p, f
+	if f == nil && max(x.r.ContentLength, int64(len(body))) > batchBytesMax {
+		f = refuse(http.StatusRequestEntityTooLarge, "too_large", "a batch has at most %d bytes; split it, or write large values with PUT", batchBytesMax)
 	}
-	if max(x.r.ContentLength, int64(len(body))) > batchBytesMax {
-		return nil, p, refuse(http.StatusRequestEntityTooLarge, "too_large", "a batch has at most %d bytes; split it, or write large values with PUT", batchBytesMax)
-	}
+	return body, f
+}
 
+func parseBatch(body []byte) ([]putbatch.Put, *failure) {
 	var request putbatch.Request
 	err := json.Unmarshal(withoutMark(body), &request, json.RejectUnknownMembers(true))
 	switch {
 	case err != nil:
-		return nil, p, refuse(http.StatusBadRequest, "bad_json", "the body is not a valid batch: %s", explainBatch(err))
+		return nil, refuse(http.StatusBadRequest, "bad_json", "the body is not a valid batch: %s", explainBatch(err))
 	case len(request.Puts) == 0 || len(request.Puts) > batchPutsMax:
-		return nil, p, refuse(http.StatusBadRequest, "bad_json", `"puts" has %d writes; it must have 1 to %d`, len(request.Puts), batchPutsMax)
+		return nil, refuse(http.StatusBadRequest, "bad_json", `"puts" has %d writes; it must have 1 to %d`, len(request.Puts), batchPutsMax)
 	case slices.ContainsFunc(request.Puts, func(put putbatch.Put) bool { return put.Value == nil }):
-		return nil, p, refuse(http.StatusBadRequest, "bad_json", `each write needs its value in "base64"`)
+		return nil, refuse(http.StatusBadRequest, "bad_json", `each write needs its value in "base64"`)
 	}
-	return request.Puts, p, nil
+	return request.Puts, nil
 }
 
 // explainBatch describes an error of json.Unmarshal without the names of Go types.

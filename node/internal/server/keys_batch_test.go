@@ -1,10 +1,15 @@
 package server
 
 import (
+	"context"
 	"encoding/json/v2"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"raftlab/node"
 	"raftlab/node/internal/putbatch"
 )
 
@@ -69,4 +74,44 @@ func TestABadBatchWritesNothing(t *testing.T) {
 	do(t, m, "POST", batchPath, `{"puts":[`+put+`]}`+strings.Repeat(" ", batchBytesMax)).wantError(t, 413, "too_large")
 	do(t, m, "POST", batchPath, `{"puts":[`+put+`]}`, "Idempotency-Key", "whole").wantError(t, 400, "bad_parameter")
 	do(t, m, "GET", "/k", "").want(t, 404)
+}
+
+func TestABatchWaitsForRoomAndIsRefusedWholeWithoutIt(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		m, fake := startFake(t, func(c *Config) { c.ConnectionsMax = 2 * batchPutsMax })
+		var proposed atomic.Int64
+		release := make(chan struct{})
+		fake.propose = func(ctx context.Context, command []byte) (node.Applied, error) {
+			proposed.Add(1)
+			<-release
+			return m.node.Propose(ctx, command)
+		}
+		const put = `{"key":"k","base64":""}`
+		full := `{"puts":[` + strings.Repeat(put+",", batchPutsMax-1) + put + `]}`
+
+		statuses := make(chan int)
+		for range 3 {
+			go func() { statuses <- callHandler(m.server, "POST", batchPath, full).code }()
+		}
+		synctest.Wait()
+		callHandler(m.server, "POST", batchPath+"?timeout=1s", full).wantError(t, 429, "too_many_requests")
+		if got := proposed.Load(); got != batchPutsMax {
+			t.Errorf("%d writes run at once, want those of one batch", got)
+		}
+
+		close(release)
+		for range 3 {
+			if status := <-statuses; status != 200 {
+				t.Errorf("a batch that could wait has the status %d", status)
+			}
+		}
+	})
+}
+
+func TestABatchWithManyErrorsIsNoSuccess(t *testing.T) {
+	m := startOne(t, nil)
+	puts := slices.Repeat([]putbatch.Put{{Key: "k", Query: "ttl=1"}}, batchPutsMax)
+	if got := sendBatch(t, m, "", 207, puts...); len(got) != len(puts) || got[len(got)-1].Status != 400 {
+		t.Errorf("the results are %+v, want 400 for each write", got)
+	}
 }

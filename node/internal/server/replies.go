@@ -118,8 +118,12 @@ func turnAway(x *exchange, message string) *failure {
 // sendBuilt sends a reply that was built for this request. A large reply does not keep the memory for requests, unless the budget has no
 // room. The write is done by then, so the node cannot refuse it, and gives the client only the time `patience`.
 func (k *keyHandler) sendBuilt(x *exchange, b *replyBudget, body []byte) {
+	k.sendBuiltWithStatus(x, b, http.StatusOK, body)
+}
+
+func (k *keyHandler) sendBuiltWithStatus(x *exchange, b *replyBudget, status int, body []byte) {
 	if len(body) < largeValue {
-		k.sendBody(x, http.StatusOK, typeJSON, body)
+		k.sendBody(x, status, typeJSON, body)
 		return
 	}
 	// A reservation is an estimate, without field names and perhaps without base64, and it cannot grow while other requests wait.
@@ -127,12 +131,12 @@ func (k *keyHandler) sendBuilt(x *exchange, b *replyBudget, body []byte) {
 	if fits {
 		k.releaseBody(x)
 	}
-	k.sendReply(x, typeJSON, body, func() bool { return fits })
+	k.sendReply(x, status, typeJSON, body, func() bool { return fits })
 }
 
-// sendReply sends a large reply with the status 200. The node closes the connection if the client falls behind while other replies wait,
+// sendReply sends a large reply. The node closes the connection if the client falls behind while other replies wait,
 // or if mayStay returns false.
-func (k *keyHandler) sendReply(x *exchange, contentType string, body []byte, mayStay func() bool) {
+func (k *keyHandler) sendReply(x *exchange, status int, contentType string, body []byte, mayStay func() bool) {
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
 	if x.conn != nil && !x.conn.limited.Swap(true) {
@@ -144,7 +148,7 @@ func (k *keyHandler) sendReply(x *exchange, contentType string, body []byte, may
 		func() { http.NewResponseController(x).SetWriteDeadline(time.Now()) }, // fails only in tests, as in limitRead
 	)
 	defer pace.stop()
-	if sendHeader(x, http.StatusOK, contentType, len(body)) {
+	if sendHeader(x, status, contentType, len(body)) {
 		pace.write(x, body)
 	}
 }
