@@ -97,7 +97,8 @@ func (k *keyHandler) serveListing(x *exchange, p parameters) *failure {
 	}
 
 	isOnlyPage := p.at == 0 && page.next == ""
-	if !isOnlyPage {
+	isBeforeWrite := cursor.id == 0 && asksOnlyForIndex(x.r, p)
+	if !isOnlyPage && !isBeforeWrite {
 		listing := cursor.listing(p)
 		listing.At = page.index
 		k.hub.Deliver(listing, page.next)

@@ -3,7 +3,9 @@ package server
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"raftlab/internal/testenv"
 	"raftlab/raft"
 )
 
@@ -97,4 +99,18 @@ func TestWithItsSizeAnUnchangedTreeOutlastsItsVersions(t *testing.T) {
 
 		do(t, m, "GET", "/v1/kv?prefix=p/&after=p/a&at="+at, "", headerTreeSize, size).want(t, status)
 	}
+}
+
+func TestADeletedValueCannotBeListedAfterFiveQuietMinutes(t *testing.T) {
+	testenv.Long(t)
+	inVirtualTime(t, func(t *testing.T) {
+		m := startOne(t, nil)
+		old := "/v1/kv?values&at=" + do(t, m, "PUT", "/password", "secret").want(t, 200).h.Get("Raft-Index")
+		do(t, m, "DELETE", "/password", "").want(t, 200)
+
+		time.Sleep(time.Minute)
+		do(t, m, "GET", old, "").wantIn(t, "secret")
+		time.Sleep(4 * time.Minute)
+		do(t, m, "GET", old, "").wantError(t, 409, "list_changed")
+	})
 }

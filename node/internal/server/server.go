@@ -25,6 +25,7 @@ import (
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/loglimit"
 	"raftlab/node/internal/timeout"
+	"raftlab/node/internal/upkeep"
 	changes "raftlab/node/internal/watch"
 	"raftlab/node/transport"
 	"raftlab/raft"
@@ -199,8 +200,9 @@ func New(c Config) (*Server, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stopBackground = stop
 	s.background.Go(func() { s.serving.run(ctx, c.Node) })
-	s.every(ctx, s.keepUp(ctx, c.RetryWindow))
-	s.every(ctx, s.guardWatches())
+	s.every(ctx, upkeep.Every, s.keepUp(ctx, c.RetryWindow))
+	s.every(ctx, upkeep.Every, s.guardWatches())
+	s.every(ctx, changes.ExpireEvery, func(time.Time) { s.hub.Expire() })
 	return s, nil
 }
 

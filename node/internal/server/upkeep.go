@@ -18,10 +18,10 @@ const (
 	stuckMax      = 5 * time.Second
 )
 
-// every calls do after each upkeep.Every, until Close.
-func (s *Server) every(ctx context.Context, do func(now time.Time)) {
+// every calls do after each interval, until Close.
+func (s *Server) every(ctx context.Context, interval time.Duration, do func(now time.Time)) {
 	s.background.Go(func() {
-		ticker := time.NewTicker(upkeep.Every)
+		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -73,7 +73,7 @@ func (s *shared) blameResults(f *failure, err error) {
 	status := s.node.Status()
 	l := upkeep.Leadership{StateBytesMax: status.StateBytesMax, DiskFull: errors.Is(err, node.ErrDiskFull)}
 	if !l.DiskFull {
-		f.message = fmt.Sprintf("%s has room for %d bytes of data, and no member has less; %s", status.LeastMemory, status.StateBytesMax, f.message)
+		f.message = fmt.Sprintf("%s has room for %d bytes of data, and no voter has less; %s", status.LeastMemory, status.StateBytesMax, f.message)
 	}
 	if results := s.store.ResultsBytes(); results > upkeep.ResultsMax(s.store, l) {
 		f.message += fmt.Sprintf(". Stored transaction results take up %d bytes, which the leader frees automatically: "+

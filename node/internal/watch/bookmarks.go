@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"math"
-	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -24,10 +24,11 @@ type bookmark struct {
 	after  string // the reader has the keys up to this one
 
 	watcher     *Watcher // nil for a listing
+	isContinued bool     // the listing has asked for a page after its first one
 	isComplete  bool     // this node has all versions that the reader has yet to reach
 	refusedLeft int      // Listing.Left when a count has shown that some are missing; see Hub.Continue
 	placed      uint64   // the value of bookmarks.clock
-	cost        int      // see dropCostliest
+	cost        int      // see evictForVersions
 }
 
 func (b *bookmark) before(o *bookmark) bool {
@@ -58,10 +59,11 @@ func (b *bookmark) bytes() int64 {
 	return int64(128 + len(b.prefix) + len(b.after))
 }
 
-// bookmarks has the readers of one node. A client may abandon a listing without notice, so the oldest bookmarks make room for new ones.
+// bookmarks has the readers of one node.
 type bookmarks struct {
 	sorted   *btree.BTreeG[*bookmark]
 	clock    uint64 // counts the calls of place
+	idleUpTo uint64 // the clock about a minute ago
 	bytes    int64
 	bytesMax int64
 	pivot    bookmark // saves an allocation for each search
@@ -86,19 +88,8 @@ func (s *bookmarks) place(b *bookmark) {
 	s.bytes += b.bytes()
 
 	for s.bytes > s.bytesMax {
-		s.dropOlderHalf()
+		s.evictForBookmarks()
 	}
-}
-
-// dropOlderHalf drops at least one bookmark of a listing, if there is one.
-func (s *bookmarks) dropOlderHalf() {
-	oldest := s.clock
-	for _, b := range s.sorted.Items() {
-		if b.isListing() {
-			oldest = min(oldest, b.placed)
-		}
-	}
-	s.dropAll(func(b *bookmark) bool { return b.isListing() && b.placed <= (oldest+s.clock)/2 })
 }
 
 // remove takes out the bookmark of the same reader, if there is one.
@@ -109,12 +100,9 @@ func (s *bookmarks) remove(like *bookmark) {
 	}
 }
 
-// dropAll takes the selected bookmarks from their readers. The stream of such a watcher ends with ErrSlow.
-func (s *bookmarks) dropAll(selects func(*bookmark) bool) {
-	for _, b := range s.sorted.Items() {
-		if !selects(b) {
-			continue
-		}
+// drop takes bookmarks from their readers. The stream of such a watcher ends with ErrSlow.
+func (s *bookmarks) drop(marks []*bookmark) {
+	for _, b := range marks {
 		s.remove(b)
 		if !b.isListing() {
 			b.watcher.held.Store(nil)
@@ -122,21 +110,9 @@ func (s *bookmarks) dropAll(selects func(*bookmark) bool) {
 	}
 }
 
-// dropCostliest drops the bookmarks that await the most versions of a sample. One that has not moved for long counts several times, because
-// its listing is probably abandoned. Each version must be awaited.
-func (s *bookmarks) dropCostliest(sample []kv.Version) {
-	for _, b := range s.sorted.Items() {
-		b.cost = 0
-	}
-
-	highest := 0
-	for _, v := range sample {
-		for b := range s.awaiting(v) {
-			b.cost += 1 + bits.Len64(s.clock-b.placed)
-			highest = max(highest, b.cost)
-		}
-	}
-	s.dropAll(func(b *bookmark) bool { return b.cost > highest/2 })
+// dropAll drops the selected bookmarks.
+func (s *bookmarks) dropAll(selects func(*bookmark) bool) {
+	s.drop(slices.DeleteFunc(s.sorted.Items(), func(b *bookmark) bool { return !selects(b) }))
 }
 
 // awaiting yields the bookmarks whose readers have yet to reach a version. It does not look at those of other trees or other indexes.

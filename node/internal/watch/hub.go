@@ -20,7 +20,7 @@ const (
 	// changeBytes is the memory of a change in the history without its key and value: its item, its entry, and its place in a group.
 	changeBytes = 256
 	// heldMax is how many histories full of changes may pass while a watcher sends one entry, which it keeps in memory all this time. The
-	// replaced versions may take as many histories of memory.
+	// versions that readers have yet to reach may take as many histories of memory.
 	heldMax = 3
 	// wakeDirectlyMax is the number of watchers that the state machine wakes by itself. More would delay the next entry.
 	wakeDirectlyMax = 32
@@ -88,7 +88,8 @@ type Hub struct {
 	sweepAt  int64              // value of `passed` for the next look at the holders
 
 	versions versions
-	states   uint64 // counts the states that watchers have begun
+	states   uint64   // counts the states that watchers have begun
+	moments  []moment // of the latest calls of Expire
 
 	resets atomic.Uint64
 }
@@ -165,20 +166,24 @@ func (h *Hub) charge(bytes int64) {
 	h.bytes += bytes
 	h.passed += bytes
 	for h.bytes > h.bytesMax && len(h.history) > 1 {
-		old := h.history[0]
-		h.history[0], h.history = nil, h.history[1:]
-		h.floor = old.index
-		h.bytes -= old.bytes
-		h.eachGroup(old.changes, func(g *group) {
-			if g.lost = old.index; len(g.entries) > 0 && g.entries[0] == old {
-				g.entries[0], g.entries = nil, g.entries[1:]
-			}
-		})
+		h.dropOldestEntry()
 	}
 	if h.passed >= h.sweepAt {
 		h.sweepAt = h.passed + h.bytesMax/4
 		h.dropHolders(h.passed - heldMax*h.bytesMax)
 	}
+}
+
+func (h *Hub) dropOldestEntry() {
+	old := h.history[0]
+	h.history[0], h.history = nil, h.history[1:]
+	h.floor = old.index
+	h.bytes -= old.bytes
+	h.eachGroup(old.changes, func(g *group) {
+		if g.lost = old.index; len(g.entries) > 0 && g.entries[0] == old {
+			g.entries[0], g.entries = nil, g.entries[1:]
+		}
+	})
 }
 
 // dropHolders takes the data from the watchers that have held it since before `passed` had this value.
@@ -203,6 +208,7 @@ func (h *Hub) Jumped(index raft.Index) {
 	}
 	h.versions.bookmarks.dropAll(func(*bookmark) bool { return true })
 	h.versions = newVersions(h.versions.bytesMax, index)
+	h.moments = nil
 }
 
 // eachGroup calls visit for each change with each group that it concerns.

@@ -30,6 +30,7 @@ func (l Listing) bookmarkAfter(name string) *bookmark {
 // are missing. The bookmark remembers the result, which keeps the cost of a listing linear.
 func (h *Hub) Continue(l Listing) (view kv.View, ok bool) {
 	mark := l.bookmarkAfter(l.After)
+	mark.isContinued = l.After != ""
 	mustCount := false
 	h.store.WithView(func(current kv.View) {
 		h.mu.Lock()
@@ -65,7 +66,9 @@ func (h *Hub) Deliver(l Listing, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	mark := l.bookmarkAfter(next)
-	mark.isComplete = l.At >= h.versions.floor || h.versions.bookmarks.find(mark).covers(mark.after)
+	former := h.versions.bookmarks.find(mark)
+	mark.isContinued = former != nil && former.isContinued
+	mark.isComplete = l.At >= h.versions.floor || former.covers(mark.after)
 	switch {
 	case next == "":
 		h.versions.bookmarks.remove(mark)

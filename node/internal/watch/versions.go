@@ -15,28 +15,36 @@ import (
 // The recent versions are complete, and do not depend on any reader: every node can serve every index from `floor` on. An older version
 // is spared as long as a bookmark shows that a reader has yet to reach it. So a long listing outlasts writes to other keys, and its own.
 type versions struct {
-	bytesMax  int64 // half for the recent versions, three eighths for the spared ones, and the rest for the bookmarks
-	byKey     *btree.BTreeG[kv.Version]
-	recent    versionQueue
-	spared    versionQueue
-	floor     raft.Index // byKey has every item that an entry after this one has replaced
-	bookmarks bookmarks
+	// bytesMax is the room for the spared versions. The recent ones get what those leave, but at least half as much.
+	bytesMax     int64
+	byKey        *btree.BTreeG[kv.Version] // has the spared versions, and the recent ones that a reader may have needed
+	recent       versionQueue
+	spared       versionQueue
+	floor        raft.Index // the queues have every item that an entry after this one has replaced
+	lastReplaced raft.Index // the latest entry that has overwritten or deleted a key
+	bookmarks    bookmarks
+}
+
+// version is an element of a versionQueue.
+type version struct {
+	kv.Version
+	isIndexed bool // versions.byKey has it
 }
 
 // versionQueue has versions in the order in which they were replaced.
 type versionQueue struct {
-	list  []kv.Version
+	list  []version
 	bytes int64
 }
 
-func (q *versionQueue) push(v kv.Version) {
+func (q *versionQueue) push(v version) {
 	q.list = append(q.list, v)
 	q.bytes += itemBytes(v.Key, v.Item)
 }
 
-func (q *versionQueue) pop() kv.Version {
+func (q *versionQueue) pop() version {
 	oldest := q.list[0]
-	q.list[0] = kv.Version{}
+	q.list[0] = version{}
 	q.list = q.list[1:]
 	q.bytes -= itemBytes(oldest.Key, oldest.Item)
 	return oldest
@@ -53,12 +61,27 @@ func (v *versions) asOf(current kv.View, at raft.Index) kv.View {
 	if at == current.At.Index {
 		return current
 	}
+
+	for i := len(v.recent.list) - 1; i >= 0 && v.recent.list[i].Until > at; i-- {
+		v.index(&v.recent.list[i])
+	}
 	return current.AsOf(at, v.byKey.Copy())
+}
+
+func (v *versions) index(old *version) {
+	if !old.isIndexed {
+		v.byKey.Set(old.Version)
+		old.isIndexed = true
+	}
 }
 
 // record keeps the items that the entry at `index` has replaced. A state does not show a renewal.
 func (v *versions) record(index raft.Index, changes []kv.Change) {
 	for _, c := range changes {
+		if c.Prefix || c.Old != nil && !c.Renewed {
+			v.lastReplaced = index
+		}
+
 		switch {
 		case c.Prefix:
 			v.recordTree(index, c.Key, c.Before)
@@ -91,45 +114,63 @@ func (v *versions) add(replaced kv.Version) {
 	if replaced.Item.ModIndex == replaced.Until { // one transaction has written and replaced it
 		return
 	}
-	_, known := v.byKey.Set(replaced) // the key of a lock outlasts the deletion of its prefix, and can come again
-	if known {
-		return
+
+	// Most versions are never read, so they get their place in byKey only if the node has a reader.
+	old := version{Version: replaced}
+	if v.bookmarks.sorted.Len() > 0 {
+		v.index(&old)
 	}
 
-	v.recent.push(replaced)
-	for v.recent.bytes > v.bytesMax/2 {
-		oldest := v.recent.pop()
-		v.floor = max(v.floor, oldest.Until)
-		v.spareOrFree(oldest)
-	}
-
-	sparedMax := v.bytesMax * 3 / 8
-	if v.spared.bytes > sparedMax {
-		v.shrinkSpared(sparedMax * 3 / 4)
+	v.recent.push(old)
+	for v.recent.bytes > max(v.bytesMax-v.spared.bytes, v.bytesMax/2) {
+		v.retireOldest()
 	}
 }
 
-func (v *versions) spareOrFree(old kv.Version) {
-	for range v.bookmarks.awaiting(old) {
+// expire gives up the recent versions that were replaced up to an entry, and the spared ones that no reader awaits any more.
+func (v *versions) expire(upTo raft.Index) {
+	for len(v.recent.list) > 0 && v.recent.list[0].Until <= upTo {
+		v.retireOldest()
+	}
+	v.freePassed()
+}
+
+// retireOldest takes a version out of the recent ones.
+func (v *versions) retireOldest() {
+	oldest := v.recent.pop()
+	v.floor = max(v.floor, oldest.Until)
+	v.spareOrFree(oldest)
+
+	if v.spared.bytes > v.bytesMax+v.bytesMax/8 { // the excess keeps the walks over all spared versions rare
+		v.shrinkSpared()
+	}
+}
+
+func (v *versions) spareOrFree(old version) {
+	for range v.bookmarks.awaiting(old.Version) {
+		v.index(&old)
 		v.spared.push(old)
 		return
 	}
-	v.byKey.Delete(old)
+	if old.isIndexed {
+		v.byKey.Delete(old.Version)
+	}
 }
 
-// shrinkSpared frees the versions that their readers have passed. If the rest exceeds `bytes`, the costliest readers lose their bookmarks.
-func (v *versions) shrinkSpared(bytes int64) {
-	for {
-		candidates := v.spared.list
-		v.spared = versionQueue{}
-		for _, old := range candidates {
-			v.spareOrFree(old)
-		}
+// freePassed frees the spared versions that no reader awaits any more.
+func (v *versions) freePassed() {
+	candidates := v.spared.list
+	v.spared = versionQueue{}
+	for _, old := range candidates {
+		v.spareOrFree(old)
+	}
+}
 
-		if v.spared.bytes <= bytes {
-			return
-		}
-		v.bookmarks.dropCostliest(v.spared.sample())
+// shrinkSpared takes the bookmarks from readers until the spared versions fit.
+func (v *versions) shrinkSpared() {
+	for v.freePassed(); v.spared.bytes > v.bytesMax; v.freePassed() {
+		sample := v.spared.sample()
+		v.bookmarks.evictForVersions(sample, int(int64(len(sample))*v.bytesMax/v.spared.bytes))
 	}
 }
 
@@ -142,7 +183,7 @@ func (q *versionQueue) sample() (sample []kv.Version) {
 	var bytes int64
 	for _, v := range q.list {
 		bytes += itemBytes(v.Key, v.Item)
-		sample = append(sample, slices.Repeat([]kv.Version{v}, int(bytes/share))...)
+		sample = append(sample, slices.Repeat([]kv.Version{v.Version}, int(bytes/share))...)
 		bytes %= share
 	}
 	return sample

@@ -132,7 +132,7 @@ func TestAReaderThatStopsKeepsOnlyBoundedMemory(t *testing.T) {
 	for i := range 10 {
 		f.put(fmt.Sprint(i), large)
 	}
-	if f.hub.bytes > history || f.versionsBytes() > heldMax*history || len(between.group.entries) > 2 {
+	if f.hub.bytes > history || f.versionsBytes() > heldMax*history*7/4 || len(between.group.entries) > 2 {
 		t.Errorf("the hub keeps %d bytes, and %d entries for the watchers", f.hub.bytes, len(between.group.entries))
 	}
 	for _, w := range []*Watcher{inChange, inState} {
