@@ -3,7 +3,6 @@ package virtual
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,34 +97,20 @@ func TestEachClassicBugFailsItsScenario(t *testing.T) {
 	}
 }
 
-func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
-	testenv.Long(t)
-	t.Parallel()
-
-	for name, system := range map[string]string{"raftd": "raftd", "example": storeWithClassicBugs} {
-		t.Run(name, func(t *testing.T) {
-			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
-			counts := regexp.MustCompile(`finished the list: (\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
-			if code != verdict.ExitPass || counts == nil {
-				t.Fatalf("seed 1: got the exit code %d, want PASS and the list: %s", code, said)
-			}
-
-			passed, _ := strconv.Atoi(counts[1])
-			fit, _ := strconv.Atoi(counts[2])
-			if fit < 20 || 5*passed < 4*fit {
-				t.Errorf("seed 1: %s: %s", counts[0], said)
-			}
-		})
-	}
-}
-
-// changedStore returns a copy of the store in which one text is replaced.
-func changedStore(t *testing.T, old, changed string) string {
+// copiedStore returns a copy of the store that a test may change.
+func copiedStore(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(storeWithClassicBugs)); err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+// changedStore returns a copy of the store in which one text is replaced.
+func changedStore(t *testing.T, old, changed string) string {
+	t.Helper()
+	dir := copiedStore(t)
 	changeStore(t, dir, old, changed)
 	return dir
 }
