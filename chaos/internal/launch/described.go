@@ -71,7 +71,7 @@ func storeOf(f *folder.Folder) *httpkv.System {
 	s.Paths = httpkv.Paths{
 		Value: api.Text("value"), Role: api.Text("role"), Term: api.Text("term"), Commit: api.Text("commit"), Applied: api.Text("applied"),
 		Hash: api.Text("hash"), Snapshot: api.Text("snapshot"), LastIndex: api.Text("last-index"), Vote: api.Text("vote"),
-		Voter: api.Text("voter"), ClientID: api.Text("client-id"),
+		NodeID: api.Text("node-id"), LeaderID: api.Text("leader-id"), Voter: api.Text("voter"), ClientID: api.Text("client-id"),
 	}
 
 	for _, name := range xraftlab.HTTPNames() {
@@ -142,8 +142,9 @@ func checkDescription(f *folder.Folder) error {
 		}
 	}
 
+	hasIDs := api.Text("node-id")+api.Text("leader-id") != "" // they take the place of role
 	for _, pair := range neededWith {
-		hasOther := api.Text(pair[1]) != "" || f.Commands[pair[1]] != nil
+		hasOther := api.Text(pair[1]) != "" || f.Commands[pair[1]] != nil || pair == [2]string{"status", "role"} && hasIDs
 		if api.Text(pair[0]) != "" && !hasOther {
 			other, _ := xraftlab.FindHTTP(pair[1])
 			return usage("%s: %s: requires %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.ExampleBelow(api.Name))

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/hugeheap"
 	"raftlab/internal/host/scratch"
@@ -35,6 +36,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 		result := chaos.Result{Verdict: chaos.Environment, ExitCode: verdict.ExitEnvironment}
 		if errors.Is(err, control.ErrOption) {
 			result.ExitCode = verdict.ExitUsage
+			return result, err
 		}
 		return result, p.virtual.withMachines(err, p.CommandLines())
 	}
@@ -42,7 +44,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	result, unjudged := recorded.Judge(ctx)
 	if errors.Is(err, control.ErrOption) {
 		result.ExitCode = verdict.ExitUsage
-	} else if result.Verdict == chaos.Environment && err != nil {
+	} else if result.Verdict == chaos.Environment && err != nil && !errors.Is(err, httpkv.ErrNotServed) {
 		err = p.virtual.withMachines(err, p.CommandLines())
 	} else if result.Verdict != chaos.Pass && len(result.Faults) == 0 && !result.Interrupted && test.Say != nil {
 		for _, line := range p.CommandLines() {

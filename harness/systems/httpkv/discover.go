@@ -22,7 +22,7 @@ func (s *System) lacksRequests() bool { return s.GRPC != nil && len(s.Requests) 
 // with returns a description with the connection of this one, and with other requests.
 func (s *System) with(requests map[linearizability.Kind]string, schema grpc.Schema) *System {
 	other := &System{
-		Binary: s.Name(), Places: s.Places, GRPC: s.GRPC, Token: s.Token, Headers: s.Headers, StatusPorts: s.StatusPorts,
+		Binary: s.Name(), Places: s.Places, GRPC: s.GRPC, Token: s.Token, Headers: s.Headers, StatusPorts: s.StatusPorts, Roles: s.Roles,
 		Requests: requests, Replies: s.Replies, Register: s.Register, Paths: Paths{ClientID: s.Paths.ClientID},
 	}
 	if s.Register == "" {
@@ -66,11 +66,8 @@ type discovery struct {
 // discover is the only step of a trial without requests. It returns an *Incomplete if it has found a put and a get.
 func (t *trial) discover(ctx context.Context) error {
 	d := discovery{store: t.store, lines: Incomplete{store: t.store}}
-	err := t.atAnyNode(ctx, func(ctx context.Context, endpoint string) (err error) {
-		d.schema, err = t.store.schemaAt(ctx, endpoint)
-		return err
-	})
-	if err != nil {
+	var err error
+	if d.schema, err = t.schema(ctx); err != nil {
 		return err
 	}
 	if err := d.findPutAndGet(ctx, t); err != nil {
@@ -81,12 +78,23 @@ func (t *trial) discover(ctx context.Context) error {
 		d.findWrite(ctx, kind)
 	}
 	if t.store.StatusPath == "" {
-		d.findStatus(ctx)
+		lines, notes := d.found.findStatus(ctx, d.schema)
+		d.lines.Lines = append(d.lines.Lines, lines...)
+		d.lines.Notes = append(d.lines.Notes, notes...)
 	}
 	if lines := guess.Membership(d.schema); len(lines) > 0 && len(t.store.Tasks) == 0 {
 		d.note("membership is not covered; to test it, complete these lines, and add member and voter: %s", strings.Join(lines, " · "))
 	}
 	return &d.lines
+}
+
+// schema asks the first node that answers.
+func (t *trial) schema(ctx context.Context) (schema grpc.Schema, err error) {
+	err = t.atAnyNode(ctx, func(ctx context.Context, endpoint string) (err error) {
+		schema, err = t.store.schemaAt(ctx, endpoint)
+		return err
+	})
+	return schema, err
 }
 
 func (d *discovery) propose(field, value string) {
@@ -116,7 +124,7 @@ func (d *discovery) findPutAndGet(ctx context.Context, t *trial) error {
 			store := d.store.with(map[linearizability.Kind]string{linearizability.Put: put, linearizability.Get: get}, d.schema)
 			pair := store.newTrial(t.cluster)
 			err := pair.run(ctx, pair.register, pair.findWriter)
-			isShown := pair.read.contains(pair.put.op.Value)
+			isShown := pair.hasWriter()
 			if isShown && pair.appends(ctx) {
 				err = misfit{d.store.wrong("put", "%s appends to the value; write the requests under grpc · %s", put, pair.last)}
 			} else if isShown {
@@ -155,7 +163,7 @@ func (d *discovery) findWrite(ctx context.Context, kind linearizability.Kind) {
 		t := d.store.with(requests, d.schema).newTrial(d.found.cluster)
 		t.put = d.found.put
 
-		_, err := t.observe(ctx, false)
+		_, err := t.observe(ctx, t.put.node, false)
 		if err == nil {
 			d.propose(string(kind), line)
 			return
@@ -166,52 +174,4 @@ func (d *discovery) findWrite(ctx context.Context, kind linearizability.Kind) {
 	if failure != nil {
 		d.note("%s is not covered, because its request didn't show the effect · %v", kind, failure)
 	}
-}
-
-// findStatus proposes the first request with which a node reports that it leads, and the indexes that grow with a write.
-func (d *discovery) findStatus(ctx context.Context) {
-	var failure error
-	for _, candidate := range guess.Statuses(d.schema) {
-		store := d.store.with(d.found.store.Requests, d.schema)
-		store.StatusPath = candidate.Request
-		store.Roles = d.store.Roles
-		store.Paths.Role, store.Paths.Term = candidate.Role, candidate.Term
-		t := store.newTrial(d.found.cluster)
-		t.isThorough = true
-		if err := t.tryStatus(ctx); err != nil {
-			failure = cmp.Or(failure, err)
-			continue
-		}
-
-		d.propose("status", candidate.Request)
-		d.propose("role", candidate.Role)
-		d.propose("term", candidate.Term)
-		for _, index := range []namedPath{{"commit", candidate.Commit}, {"applied", candidate.Applied}} {
-			if index.path != "" && t.growsWithWrite(ctx, d.found.put.node, index.path) {
-				d.propose(index.name, index.path)
-			}
-		}
-		return
-	}
-
-	if failure != nil {
-		d.note("the status is not covered · %v", failure)
-	}
-}
-
-// growsWithWrite reports whether a number in the status of a node is higher after a put.
-func (t *trial) growsWithWrite(ctx context.Context, node, path string) bool {
-	read := func() (number int64, isValid bool) {
-		if got := t.askStatus(ctx, node).reply; got != nil {
-			return parseDocument(got.body).number(path)
-		}
-		return 0, false
-	}
-
-	before, isValid := read()
-	t.write(ctx, node, linearizability.Put, t.newKey(), "")
-	return isValid && eventually(ctx, func() bool {
-		after, _ := read()
-		return after > before
-	})
 }

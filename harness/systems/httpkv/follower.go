@@ -3,8 +3,8 @@ package httpkv
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 
 	"raftlab/harness"
 	"raftlab/internal/history/refusal"
@@ -18,13 +18,30 @@ func (in *interpreter) isByFollower(operation string, got reply) bool {
 	return slices.ContainsFunc(in.items, func(it item) bool { return it.meaning == follower && it.appliesTo(operation) && it.matches(got) })
 }
 
+// checkFollower returns an error if an item says that followers refuse reads, but all nodes serve them. It would hide a follower that is stuck.
+func (t *trial) checkFollower(ctx context.Context) error {
+	it, refusesReads := sets.Find(t.items, func(it item) bool { return it.meaning == follower && it.appliesTo("get") })
+	if !t.isThorough || !refusesReads || len(t.nodes) == 1 {
+		return nil
+	}
+
+	for _, node := range t.nodes {
+		if read := t.get(ctx, node, t.put.op.Key); !read.contains(t.put.op.Value) || read.ServedBy != "" {
+			return nil
+		}
+	}
+	return outdated{t.store.wrong(string(follower), "%s declares that only the leader serves reads, but each node has served one; "+
+		"name the operations that followers refuse, or delete it", it.written), it}
+}
+
 // learnFollower learns the undeclared refusals of a node that has left its put without an effect, if it also refuses a read or says that
 // it is not the leader. The outcome of its writes stays unknown, so the line can cause no false violation.
 func (t *trial) learnFollower(ctx context.Context, put exchange) {
 	isOpen := func(e exchange) bool {
 		return e.reply != nil && !e.reply.status.isRedirect() && t.meaningOf(e) == undeclared
 	}
-	if !t.isThorough || !isOpen(put) || t.get(ctx, t.put.node, put.op.Key).contains(put.op.Value) {
+	mayRefuse := isOpen(put) || t.meaningOf(put) == follower
+	if !t.isThorough || !mayRefuse || t.get(ctx, t.put.node, put.op.Key).contains(put.op.Value) {
 		return
 	}
 
@@ -34,14 +51,9 @@ func (t *trial) learnFollower(ctx context.Context, put exchange) {
 		return
 	}
 
-	refusals := []exchange{put}
+	refusals := t.withOtherWrites(ctx, put)
 	if refusesReads {
-		refusals = append(refusals, read)
-	}
-	for _, kind := range t.store.Kinds() {
-		if kind == linearizability.Delete || kind == linearizability.CAS {
-			refusals = append(refusals, t.write(ctx, put.node, kind, t.newKey(), "none"))
-		}
+		refusals = slices.Insert(refusals, 1, read)
 	}
 
 	for _, e := range refusals {
@@ -53,17 +65,24 @@ func (t *trial) learnFollower(ctx context.Context, put exchange) {
 			continue
 		}
 
-		if refusesReads {
+		if refusesReads && !t.contradictsItems(follower, pattern) {
 			t.learn(follower, pattern, e, false)
 			continue
 		}
 
 		// If followers serve reads, one that refuses them is stuck, so the item names its operation.
 		t.learn(follower, string(e.op.Kind)+" "+pattern, e, false)
-		if e.op.Kind == linearizability.Put && e.reply.status.isPositive() {
+		if !refusesReads && e.op.Kind == linearizability.Put && e.reply.status.isPositive() {
 			t.learnForTasks(pattern, e)
 		}
 	}
+}
+
+// contradictsItems reports whether a further item would give some reply two meanings, as any OK does beside "put OK".
+func (t *trial) contradictsItems(m meaning, written string) bool {
+	it, _ := parseItem(m, written) // learn reports the error
+	with := interpreter{store: t.store, items: append(slices.Clone(t.items), it)}
+	return with.checkItems() != nil
 }
 
 // learnForTasks declares a refusal with a 2xx for the tasks too. It would pass for an answer to member, which the user may add later.
@@ -86,10 +105,13 @@ func (t *trial) servedLike(pattern string) []reply {
 	return sets.Filter(served, it.matches)
 }
 
+// setField matches a field that is true, a word or a message.
+var setField = regexp.MustCompile(`"\w+": ?(true|"[A-Za-z_ ]+"|\{)`)
+
 // refusalPattern returns an item for a refusal that, if possible, matches none of the writer's replies. It prefers a single field, such as
 // "not_leader":true, because the replies to all operations share that.
 func (t *trial) refusalPattern(refused reply) string {
-	for _, field := range constantField.FindAllString(refused.text(), -1) {
+	for _, field := range setField.FindAllString(refused.text(), -1) {
 		pattern := fmt.Sprintf("%v %s", refused.status, field)
 		if refusal.ByFollower(field) && len(t.servedLike(pattern)) == 0 {
 			return pattern
@@ -98,12 +120,5 @@ func (t *trial) refusalPattern(refused reply) string {
 
 	// A wildcard for the leader also matches the empty hint in a success.
 	pattern := refused.loosePattern(t.nodes)
-	for _, r := range t.servedLike(pattern) {
-		for _, field := range zeroField.FindAllString(r.text(), -1) {
-			if !strings.Contains(refused.text(), field) && !strings.Contains(pattern, " !"+field) {
-				pattern += " !" + field
-			}
-		}
-	}
-	return pattern
+	return excluding(pattern, t.servedLike(pattern), []reply{refused})
 }

@@ -73,6 +73,8 @@ func (s *System) schemaAt(ctx context.Context, endpoint string) (grpc.Schema, er
 // misfit is an error in the description that no wait will change.
 type misfit struct{ error }
 
+func (m misfit) Unwrap() error { return m.error }
+
 // method returns the method of a request whose placeholders are not filled yet.
 func (s *System) method(ctx context.Context, endpoint string, form request) (grpc.Method, error) {
 	if known, isKnown := s.GRPC.methods.Load(form); isKnown {
@@ -93,6 +95,17 @@ func (s *System) method(ctx context.Context, endpoint string, form request) (grp
 
 	s.GRPC.methods.Store(form, m)
 	return m, nil
+}
+
+// knownMethod returns the method of an operation that has been sent.
+func (s *System) knownMethod(kind linearizability.Kind) (_ grpc.Method, isKnown bool) {
+	if s.GRPC == nil {
+		return grpc.Method{}, false
+	}
+
+	known, isKnown := s.GRPC.methods.Load(s.formOf(kind))
+	m, _ := known.(grpc.Method)
+	return m, isKnown
 }
 
 // shortIDMax leaves a field of 32 bits room for as many requests again.
@@ -189,7 +202,10 @@ func (s *System) checkPathNames(methods map[string][]grpc.Method) error {
 			if names == "" || methods[field] == nil {
 				continue
 			}
-			if err := methods[field][0].CheckPath(strings.Split(names, ".")); err != nil {
+			err := methods[field][0].CheckPath(strings.Split(names, "."))
+			if err != nil && p.name == "value" { // a trial finds the value again
+				return &Incomplete{Lines: []Line{{Field: p.name}}, Notes: []string{err.Error()}, cause: s.wrong(p.name, "%v", err)}
+			} else if err != nil {
 				return s.wrong(p.name, "%v", err)
 			}
 		}
@@ -200,14 +216,23 @@ func (s *System) checkPathNames(methods map[string][]grpc.Method) error {
 // checkItemNames looks at texts such as "found":false. It allows the fields of all replies in the files, so that a user can delete
 // a request and keep its items.
 func (s *System) checkItemNames(schema grpc.Schema) error {
+	gone := Incomplete{store: s}
 	for _, it := range s.interpreter().items {
 		for _, name := range nameInText.FindAllStringSubmatch(it.written, -1) {
-			if err := schema.CheckName(name[1]); err != nil && it.status.isPositive() {
+			err := schema.CheckName(name[1])
+			if err == nil || !it.status.isPositive() {
+				continue
+			}
+			if !it.meaning.isLearnable() {
 				return s.wrong(string(it.meaning), "%v", err)
 			}
+
+			gone.remove(it)
+			gone.Notes = append(gone.Notes, fmt.Sprintf("%s was removed, because %v", it, err))
+			gone.cause = cmp.Or(gone.cause, s.wrong(string(it.meaning), "%v", err))
 		}
 	}
-	return nil
+	return gone.orNil()
 }
 
 // checkGRPC compares the requests with the .proto files. With reflection, only a trial can do that.
@@ -232,7 +257,7 @@ func (s *System) checkGRPC() error {
 func (s *System) call(ctx context.Context, endpoint string, form, filled request, header http.Header) (*reply, error) {
 	m, err := s.method(ctx, endpoint, form)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %v", linearizability.NothingSent, err)
+		return nil, fmt.Errorf("%s: %w", linearizability.NothingSent, err)
 	}
 
 	got, err := s.server(endpoint, header).Call(ctx, m, filled.body)

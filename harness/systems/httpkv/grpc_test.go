@@ -94,6 +94,25 @@ var grpcStyles = map[string]grpcStyle{
 		done: `{"success":true}`, found: `{"success":true,"value":"{value}"}`, absent: `{"error":"no such key"}`, refused: `{"error":"not leader"}`,
 		lines: "register: KV/RegisterClient {}\nclient-id: client_id",
 	},
+	"the reply in a oneof": {
+		proto: `message Key { string key = 1; } message Pair { string key = 1; string value = 2; } message None {} message To { string leader = 1; }
+			message Read { oneof result { string value = 1; None not_found = 2; To redirect = 3; } }
+			message Done { oneof result { None done = 1; To redirect = 3; } }` + threeMethods,
+		done: `{"done":{}}`, found: `{"value":"{value}"}`, absent: `{"not_found":{}}`, refused: `{"redirect":{"leader":"n1:7000"}}`,
+		lines: "confirmed: put OK {\"done\":{}}\nmissing: OK \"not_found\":{}\nfollower: OK \"redirect\":{",
+	},
+	"a message named not_leader": {
+		proto: `message Key { string key = 1; } message Pair { string key = 1; string value = 2; } message Hint { string address = 1; }
+			message Read { Hint not_leader = 1; bool found = 2; string value = 3; } message Done { Hint not_leader = 1; bool ok = 2; }` + threeMethods,
+		done: `{"ok":true}`, found: `{"found":true,"value":"{value}"}`, absent: `{}`, refused: `{"not_leader":{"address":"n1:7000"}}`,
+		lines: "confirmed: put OK \"ok\":true\nfollower: OK \"not_leader\":{",
+	},
+	"only the number of the leader": {
+		proto: `message Key { string key = 1; } message Pair { string key = 1; string value = 2; }
+			message Read { string value = 1; int32 leader_id = 2; } message Done { int32 leader_id = 1; }` + threeMethods,
+		done: `{}`, found: `{"value":"{value}"}`, absent: `{}`, refused: `{"leader_id":1}`,
+		lines: `confirmed: put OK "leader_id":0`,
+	},
 	"the operation in a oneof": {
 		proto: `message Key { string key = 1; } message Pair { string key = 1; string value = 2; }
 			message Args { oneof op { Key get = 1; Pair put = 2; Key delete = 3; } } message Reply { optional string value = 1; }
@@ -215,6 +234,7 @@ func (p grpcProject) system() *httpkv.System {
 		Requests: map[linearizability.Kind]string{}, Tasks: map[harness.Task]string{},
 		Paths: httpkv.Paths{
 			Value: line("value"), Role: line("role"), Term: line("term"), Commit: line("commit"), ClientID: line("client-id"), Voter: line("voter"),
+			NodeID: line("node-id"), LeaderID: line("leader-id"),
 		},
 		Replies: &httpkv.Replies{
 			Confirmed: p.lines["confirmed"], Missing: p.lines["missing"], Mismatch: p.lines["mismatch"], NotExecuted: p.lines["not-executed"],
@@ -236,11 +256,11 @@ func (p grpcProject) system() *httpkv.System {
 func (p grpcProject) initialise(t *testing.T) *httpkv.System {
 	for range 3 {
 		store := p.system()
-		if err := store.Validate(); err != nil {
-			t.Fatal(err)
+		err := store.Validate()
+		if err == nil {
+			_, err = store.Try(t.Context(), p.cluster)
 		}
 
-		_, err := store.Try(t.Context(), p.cluster)
 		lacking, isIncomplete := errors.AsType[*httpkv.Incomplete](err)
 		if err == nil {
 			return store

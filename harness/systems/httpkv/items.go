@@ -146,6 +146,8 @@ func (it item) matches(got reply) bool {
 	return true
 }
 
+func (it item) is(other item) bool { return it.meaning == other.meaning && it.written == other.written }
+
 // String returns the line of the description, with only this item.
 func (it item) String() string {
 	if it.meaning == undeclared {

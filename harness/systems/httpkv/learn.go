@@ -7,10 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
-// This file is the part of a trial that takes a key through its life at the writer, and learns what the replies mean.
+// This file is the part of a trial that takes a key through its life, and learns what the replies mean.
 
 // observation is a reply whose true meaning the trial knows, because it has read the key before and after.
 type observation struct {
@@ -26,46 +27,109 @@ func (t *trial) fits(o observation) bool {
 	return m == o.means || operation != "get" && m.in(operation) == o.means.in(operation)
 }
 
-// tryWriter learns an item for each reply that has none. That takes two more keys, which show what varies in the replies.
+// tryWriter learns an item for each reply that has none. That takes more keys and the other nodes, which show what varies in the replies.
 func (t *trial) tryWriter(ctx context.Context) (err error) {
-	t.observed, err = t.observe(ctx, t.isThorough)
+	t.observed, err = t.observe(ctx, t.put.node, t.isThorough)
 	if err != nil {
 		return err
 	}
 	t.absent = t.observed[0].exchange
+
 	needsItem := func(o observation) bool { return !t.fits(o) && (t.isThorough || !o.isOptional) }
-	if !slices.ContainsFunc(t.observed, needsItem) {
+	mayBeSuccess := func(put exchange) bool {
+		return t.isThorough && put.reply != nil && put.reply.isLike(*t.put.reply) && t.meaningOf(put) == undeclared
+	}
+	if !slices.ContainsFunc(t.observed, needsItem) && !slices.ContainsFunc(t.puts, mayBeSuccess) {
 		return t.doubts.raised()
 	}
 
-	t.observed, err = t.observe(ctx, true)
+	t.observed, err = t.observe(ctx, t.put.node, true)
 	if err != nil {
 		return err
 	}
-	second, err := t.observe(ctx, true)
+	all, err := t.observe(ctx, t.put.node, true)
 	if err != nil {
 		return err
 	}
-	others := slices.Clone(t.puts)
-	for _, node := range t.nodes {
-		others = append(others, t.get(ctx, node, t.put.op.Key))
+	all = slices.Concat(t.observed, all, []observation{{exchange: t.read, means: confirmed}})
+
+	toLearn := slices.Clone(t.observed)
+	for _, put := range t.puts {
+		if put.node != t.put.node && put.reply != nil {
+			served, refused := t.observeOtherNode(ctx, put)
+			all = slices.Concat(all, served, refused)
+			toLearn = append(toLearn, served...)
+		}
 	}
 
-	for i, o := range t.observed {
-		if !needsItem(o) {
+	for _, o := range toLearn {
+		if o.situation == "" || !needsItem(o) {
 			continue
 		}
-		if err := t.learnFrom(o, second[i], others); err != nil {
+		if err := t.learnFrom(o, all); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+const getOfNewKey = "a get of a key that does not exist"
+
+// observeOtherNode sends the operations to the node of a put. What it serves is optional, because tryOtherNodes and the run ask about a reply
+// that stays undeclared.
+func (t *trial) observeOtherNode(ctx context.Context, put exchange) (served, refused []observation) {
+	refuse := func(e exchange) {
+		if e.reply != nil {
+			refused = append(refused, observation{exchange: e, means: follower})
+		}
+	}
+
+	if read := t.get(ctx, put.node, t.put.op.Key); read.contains(t.put.op.Value) {
+		served = append(served, observation{exchange: read, means: confirmed})
+		for range 2 {
+			if absent := t.get(ctx, put.node, t.newKey()); absent.reply != nil && !t.mayLackLeader(absent) {
+				served = append(served, observation{absent, missing, getOfNewKey, true})
+			}
+		}
+	} else {
+		refuse(read)
+	}
+
+	if !t.get(ctx, t.put.node, put.op.Key).contains(put.op.Value) {
+		for _, write := range t.withOtherWrites(ctx, put) {
+			refuse(write)
+		}
+		return served, refused
+	}
+
+	// A node may fail a step because it lags, which is for a run to find. And an effect doesn't show that a reply in other words, such as
+	// "forwarded", waits for the commit.
+	loss := t.loss
+	seen, _ := t.observe(ctx, put.node, true)
+	t.loss = loss
+	for i, o := range seen {
+		if o.op.Kind != linearizability.Get && o.reply.isLike(*t.observed[i].reply) {
+			o.isOptional = true
+			served = append(served, o)
+		}
+	}
+	return served, refused
+}
+
+// withOtherWrites returns a put, and a delete and a cas of new keys at its node.
+func (t *trial) withOtherWrites(ctx context.Context, put exchange) []exchange {
+	writes := []exchange{put}
+	for _, kind := range t.store.Kinds() {
+		if kind == linearizability.Delete || kind == linearizability.CAS {
+			writes = append(writes, t.write(ctx, put.node, kind, t.newKey(), "none"))
+		}
+	}
+	return writes
+}
+
 // observe returns the same situations in the same order each time. A run overwrites no key before its history begins, because no
 // checker would see a stale read.
-func (t *trial) observe(ctx context.Context, overwrites bool) (seen []observation, err error) {
-	node := t.put.node
+func (t *trial) observe(ctx context.Context, node string, overwrites bool) (seen []observation, err error) {
 	key := t.newKey()
 	has := func(kind linearizability.Kind) bool { return slices.Contains(t.store.Kinds(), kind) }
 	failed := func(write exchange, format string) ([]observation, error) {
@@ -76,7 +140,7 @@ func (t *trial) observe(ctx context.Context, overwrites bool) (seen []observatio
 		return nil, t.store.wrong(string(write.op.Kind), format+", so either this request is wrong or the store has a bug · %s · %s", write, t.last)
 	}
 
-	seen = append(seen, observation{exchange: t.get(ctx, node, key), means: missing, situation: "a get of a key that does not exist"})
+	seen = append(seen, observation{exchange: t.get(ctx, node, key), means: missing, situation: getOfNewKey})
 	situations := []string{"a put of a new key"}
 	if overwrites {
 		situations = append(situations, "a put of a key that exists")
@@ -138,15 +202,16 @@ func (t *trial) observe(ctx context.Context, overwrites bool) (seen []observatio
 	return seen, nil
 }
 
-// learnFrom learns an item from two replies to the same situation, or returns an error with the line to complete. `others` has a put
-// and a get of a key that exists for each node.
-func (t *trial) learnFrom(o, again observation, others []exchange) error {
+// learnFrom learns an item for an observation from all the others, or returns an error with the line to complete.
+func (t *trial) learnFrom(o observation, all []observation) error {
 	operation := string(o.op.Kind)
 	it, err := t.match(operation, *o.reply)
 	if err != nil {
 		return err
 	}
-	if t.fits(again) && !o.reply.status.isPositive() { // a timeout, or an election
+
+	repeated := sets.Filter(all, func(other observation) bool { return other.situation == o.situation && other.op.ID != o.op.ID })
+	if t.fits(repeated[0]) && !o.reply.status.isPositive() && o.node == t.put.node { // a timeout, or an election
 		return notServed(o.exchange)
 	}
 
@@ -155,39 +220,81 @@ func (t *trial) learnFrom(o, again observation, others []exchange) error {
 		return nil
 	}
 	if isDeclared && (it.meaning != confirmed || operation != "get") {
-		return t.store.wrong(string(it.meaning), "%s matches the reply to %s, which belongs in %s; narrow it with body text or an operation · %s",
+		err := t.store.wrong(string(it.meaning), "%s matches the reply to %s, which belongs in %s; narrow it with body text or an operation · %s",
 			it.written, o.situation, o.means, o.exchange)
+		return outdated{err, it}
 	}
 
 	m := o.means
 	if m == confirmed && !o.reply.status.isPositive() && o.isOptional {
 		m = missing
 	}
-	pattern := o.reply.pattern(*again.reply, t.nodes)
-	isStandard := o.reply.status.isNotFound() && m == missing || o.reply.status == http.StatusPreconditionFailed && m == mismatch
-	sharesStatus := func(e exchange) bool { return e.reply != nil && e.reply.status == o.reply.status }
-	if isStandard && !slices.ContainsFunc(others, sharesStatus) {
-		pattern = fmt.Sprint(o.reply.status)
-	}
-
-	// A reply of nothing but data, such as an index, is a success only if the store is seen to refuse with another status.
-	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && !put.reply.status.isPositive() })
-	isTelling := isStandard || o.reply.isEmpty() || hasLiteral(pattern) || refusesByStatus || m == missing && strings.Contains(pattern, "null") ||
-		o.reply.status.isGRPC() && zeroField.MatchString(pattern) // it has a place for an error, which is empty
-	isFinal := o.reply.isSuccess() || m != confirmed && o.reply.status.isAboutRequest()
 	prefix := operation + " "
 	if m == mismatch || operation == "get" { // these need none
 		prefix = ""
 	}
+
+	e := t.examplesFor(o, all)
+	pattern, isSettled := t.patternFor(m, e)
 	switch {
-	case pattern != "" && isTelling && isFinal:
+	case isSettled:
 		t.learn(m, prefix+pattern, o.exchange, !o.isOptional)
-	case !o.isOptional:
+	case o.isOptional:
+	case pattern != "" && len(e.same) > 1:
+		return t.store.wrong(string(m), "the lab can't derive a pattern that rules out a refusal from these replies to %s: %s · %s · "+
+			"if the store never refuses in this way, write %s", o.situation, o.reply, e.same[1], t.store.lineWith(m, prefix+pattern))
+	default:
 		return t.store.wrong(string(m), "the lab can't derive a pattern from these two replies to %s: %s · %s · "+
-			"declare their status code and, unless that is enough, some body text that no refusal contains: %s",
-			o.situation, o.reply, again.reply, t.store.lineWith(m, fmt.Sprint(o.reply.status)))
+			"declare some body text that they share and that no refusal contains, as in %s",
+			o.situation, o.reply, repeated[0].reply, t.store.lineWith(m, fmt.Sprint(prefix, o.reply.status, " TEXT")))
 	}
 	return nil
+}
+
+// examplesFor sorts the observations into those that the item for one of them must match, and those that it must not.
+func (t *trial) examplesFor(o observation, all []observation) examples {
+	e := examples{same: []reply{*o.reply}, nodes: t.nodes}
+	for _, other := range all {
+		isAlsoMatched := other.op.Kind == o.op.Kind || other.means == follower && !o.reply.status.isPositive()
+		switch {
+		case other.situation == o.situation && other.op.ID != o.op.ID && other.reply.isLike(*o.reply):
+			e.same = append(e.same, *other.reply)
+		case other.means != o.means && isAlsoMatched:
+			e.other = append(e.other, *other.reply)
+		}
+	}
+
+	if m, isKnown := t.store.knownMethod(o.op.Kind); isKnown && o.reply.status.isPositive() {
+		e.hasAllFields, e.zeroEnums = m.WritesAllFields(), m.ZeroEnums()
+	}
+	return e
+}
+
+// patternFor returns the pattern for replies with a meaning. It is not settled if a refusal that no trial sees could match it.
+func (t *trial) patternFor(m meaning, e examples) (pattern string, isSettled bool) {
+	got := e.same[0]
+	isStandard := got.status.isNotFound() && m == missing || got.status == http.StatusPreconditionFailed && m == mismatch
+	sharesStatus := func(other reply) bool { return other.status == got.status }
+	if isStandard && !slices.ContainsFunc(e.other, sharesStatus) {
+		return fmt.Sprint(got.status), true
+	}
+
+	pattern = e.shortestPattern(m)
+	isFinal := got.isSuccess() || m != confirmed && got.status.isAboutRequest() || m == missing && noKey.Match(got.body)
+	if pattern == "" || len(e.same) < 2 || !isFinal {
+		return pattern, false
+	}
+
+	// A reply of nothing but data, such as an index, is a success if the store is seen to refuse with another status. An object can also
+	// refuse with a field.
+	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && !put.reply.status.isPositive() })
+	if isStandard || got.isEmpty() || hasLiteral(pattern) || refusesByStatus {
+		return pattern, true
+	}
+	if m == confirmed && !slices.ContainsFunc(fieldsIn(pattern), field.mayTell) {
+		pattern = e.withoutFailedIndex(pattern)
+	}
+	return pattern, strings.HasPrefix(got.text(), "{")
 }
 
 // learn adds an item to the trial's description. Only a thorough trial asks for an item that is not required.
@@ -221,6 +328,9 @@ func (t *trial) checkLearned(context.Context) error {
 	}
 	if m := t.meaningOf(t.read); m != undeclared && m != confirmed {
 		return t.ambiguous(t.absent, t.read, "a successful read too")
+	}
+	if err := t.checkItems(); err != nil {
+		return err
 	}
 	return t.lacking.orNil()
 }

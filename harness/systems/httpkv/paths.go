@@ -2,6 +2,7 @@ package httpkv
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -24,6 +25,8 @@ type Paths struct {
 	// These are in the status: see harness.Status. If Role is set, Term is required, and the lab reads only the fields that have a path.
 	// A role may also be a word such as StateLeader, true for the leader, or a key of System.Roles.
 	Role, Term, Commit, Applied, Hash, Snapshot, LastIndex, Vote string
+	// NodeID and LeaderID take the place of Role: a node is the leader if its status has the same value at both, and otherwise a follower.
+	NodeID, LeaderID string
 
 	// Voter is for a harness.MemberTask whose reply lists all members. The path must select something only if the node is a voter. It
 	// has the placeholders of Tasks, as in "members[?@.id=='{name}' && @.voter==true]".
@@ -33,10 +36,16 @@ type Paths struct {
 // namedPath is a field of Paths, with the name that it has in errors.
 type namedPath struct{ name, path string }
 
+func (p Paths) hasRole() bool { return p.Role != "" || p.LeaderID != "" }
+
 func (p Paths) ofStatus() []namedPath {
+	return append([]namedPath{{"role", p.Role}, {"node-id", p.NodeID}, {"leader-id", p.LeaderID}, {"term", p.Term}}, p.optional()...)
+}
+
+// optional returns the paths in a status that enable further checks.
+func (p Paths) optional() []namedPath {
 	return []namedPath{
-		{"role", p.Role}, {"term", p.Term}, {"commit", p.Commit}, {"applied", p.Applied}, {"hash", p.Hash},
-		{"snapshot", p.Snapshot}, {"last-index", p.LastIndex}, {"vote", p.Vote},
+		{"commit", p.Commit}, {"applied", p.Applied}, {"hash", p.Hash}, {"snapshot", p.Snapshot}, {"last-index", p.LastIndex}, {"vote", p.Vote},
 	}
 }
 
@@ -159,6 +168,28 @@ var (
 	simpleName  = regexp.MustCompile(`\['([A-Za-z_]\w*)'\]`)
 )
 
+// shortPath turns $['a']['b'] into a.b.
+func shortPath(normalized string) string {
+	return strings.TrimLeft(simpleName.ReplaceAllString(normalized, ".$1"), "$.")
+}
+
+var listIndex = regexp.MustCompile(`\[\d+\]`)
+
+// paths returns the paths of all strings, numbers and truth values, the shallowest first. It leaves out lists, which may describe other nodes.
+func (d *document) paths() []string {
+	var paths []string
+	for _, found := range descendants.SelectLocated(d.root) {
+		path := shortPath(found.Path.String())
+		if _, isScalar := d.text(path); isScalar && !listIndex.MatchString(path) {
+			paths = append(paths, path)
+		}
+	}
+
+	depth := func(path string) int { return strings.Count(path, ".") }
+	slices.SortFunc(paths, func(a, b string) int { return cmp.Or(depth(a)-depth(b), strings.Compare(a, b)) })
+	return paths
+}
+
 // pathTo returns the first path, in alphabetical order, at which the document has this string. It is empty if there is none.
 func (d *document) pathTo(value string) string {
 	if !d.isJSON {
@@ -171,7 +202,7 @@ func (d *document) pathTo(value string) string {
 	var paths []string
 	for _, found := range descendants.SelectLocated(d.root) {
 		if found.Node == value {
-			paths = append(paths, strings.TrimLeft(simpleName.ReplaceAllString(found.Path.String(), ".$1"), "$."))
+			paths = append(paths, shortPath(found.Path.String()))
 		}
 	}
 	if len(paths) == 0 {

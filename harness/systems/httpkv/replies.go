@@ -159,7 +159,15 @@ func (in *interpreter) twoMeanings(wide, narrow item, evidence string) error {
 		advice += ", as in " + line.String()
 	}
 	other := cmp.Or(in.store.Places[string(narrow.meaning)], in.store.Name())
-	return in.store.wrong(string(wide.meaning), "%s contradicts %s (%s), because %s · %s", wide.written, narrow, other, evidence, advice)
+	if !in.store.declares(narrow) {
+		other = "which the store's replies show"
+	}
+
+	err := in.store.wrong(string(wide.meaning), "%s contradicts %s (%s), because %s · %s", wide.written, narrow, other, evidence, advice)
+	if wide.meaning.isLearnable() && in.store.declares(wide) {
+		return outdated{err, wide}
+	}
+	return outdated{err, narrow}
 }
 
 // checkReplies returns an error if an item is malformed, or if every reply that it matches has a second meaning.
@@ -171,7 +179,14 @@ func (s *System) checkReplies() error {
 		return fmt.Errorf("%s: set only one of Replies and Outcome", s.Name())
 	}
 
-	in := s.interpreter()
+	if err := s.interpreter().checkItems(); err != nil {
+		return err
+	}
+	return s.malformed
+}
+
+// checkItems returns an error if every reply that an item matches has a second meaning.
+func (in *interpreter) checkItems() error {
 	for _, narrow := range in.items {
 		example := reply{narrow.status, []byte(strings.TrimPrefix(narrow.text, "="))}
 		for _, wide := range in.items {
@@ -180,12 +195,12 @@ func (s *System) checkReplies() error {
 				return wide.appliesTo(operation) && narrow.appliesTo(operation) && wide.meaning.contradicts(narrow.meaning, operation)
 			}
 			covers := wide.matches(example) && len(wide.lacks) == 0 && !strings.HasPrefix(wide.text, "=")
-			if covers && slices.ContainsFunc(s.Kinds(), contradicts) {
+			if covers && slices.ContainsFunc(in.store.Kinds(), contradicts) {
 				return in.twoMeanings(wide, narrow, "a reply can match both")
 			}
 		}
 	}
-	return s.malformed
+	return nil
 }
 
 // valueIn returns the value in the reply to a get. It is empty if the reply has none.

@@ -113,25 +113,40 @@ func (s *System) statusEndpoint(ctx context.Context, endpoint string) (string, e
 		return "", s.wrong("status-port", "no port is given for %s", node)
 	}
 
-	if finder, finds := (*c).(portFinder); finds {
-		target, err := finder.EndpointOf(ctx, node, port)
-		if err == nil {
-			s.statusAt.Store(endpoint, target)
-		}
-		return target, err
+	target, err := endpointOfPort(ctx, *c, node, port)
+	if errors.Is(err, errOnlyClientPort) {
+		return "", s.wrong("status-port", "the %s backend %v", (*c).Backend(), err)
 	}
-	if _, isVirtual := (*c).(control.Exact); !isVirtual {
-		return "", s.wrong("status-port", "the %s backend can only reach the client port", (*c).Backend())
+	if err == nil {
+		s.statusAt.Store(endpoint, target)
+	}
+	return target, err
+}
+
+var errOnlyClientPort = errors.New("can only reach the client port")
+
+// endpointOfPort is harness.Cluster.Endpoint for any port of a node.
+func endpointOfPort(ctx context.Context, c harness.Cluster, node string, port int) (string, error) {
+	if finder, finds := c.(portFinder); finds {
+		return finder.EndpointOf(ctx, node, port)
+	}
+	if _, isVirtual := c.(control.Exact); !isVirtual {
+		return "", errOnlyClientPort
+	}
+
+	endpoint, err := c.Endpoint(ctx, node)
+	if err != nil {
+		return "", err
 	}
 	host, _, err := net.SplitHostPort(endpoint)
 	return net.JoinHostPort(host, strconv.Itoa(port)), err
 }
 
 func (s *System) readStatus(got reply) (harness.Status, error) {
-	if s.Paths.Role != "" {
+	if s.Paths.hasRole() {
 		status, found := s.statusIn(got.body)
-		for _, required := range []namedPath{{"role", s.Paths.Role}, {"term", s.Paths.Term}} {
-			if !slices.Contains(found, required.name) {
+		for _, required := range []namedPath{{"role", s.Paths.Role}, {"node-id", s.Paths.NodeID}, {"term", s.Paths.Term}} {
+			if required.path != "" && !slices.Contains(found, required.name) {
 				return harness.Status{}, s.wrong(required.name, "the status has no valid value at %s: %s", required.path, got)
 			}
 		}
@@ -170,6 +185,13 @@ func (s *System) statusIn(body []byte) (status harness.Status, found []string) {
 		case "role":
 			status.Role = cmp.Or(s.Roles[text], roleOf(text))
 			fits = text != ""
+		case "node-id":
+			status.Role = "follower" // also if the node knows no leader, and leaves that field out
+			fits = text != ""
+		case "leader-id":
+			if own, _ := d.text(s.Paths.NodeID); own == text && text != "" {
+				status.Role = "leader"
+			}
 		case "hash":
 			status.Hash = text
 		case "vote":

@@ -23,7 +23,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// style is the way in which a store replies. A reply may have {key}, {value}, {value64}, {old}, {index}, {term}, {leader} and {random}.
+// style is the way in which a store replies. A reply may have {key}, {value}, {value64}, {old}, {index}, {term}, {leader}, {node} and {random}.
 // An empty one is that of plain.
 type style struct {
 	created, updated, deleted, notDeleted, swapped, notSwapped string
@@ -77,7 +77,7 @@ var styles = map[string]style{
 	"an envelope whose refusal matches missing": {
 		created: fmt.Sprintf(envelope, 0, "ok", "true"), found: fmt.Sprintf(envelope, 0, "ok", `"{value}"`),
 		absent: fmt.Sprintf(envelope, 0, "ok", "null"), refused: fmt.Sprintf(envelope, 1, "ask another node", "null"),
-		declared: httpkv.Replies{Missing: []string{`200 "data":null`}, NotExecuted: []string{`200 "code":1`}}, asks: "matches both",
+		declared: httpkv.Replies{Missing: []string{`200 "data":null`}, NotExecuted: []string{`200 "code":1`}},
 	},
 	"found false in a refusal": {
 		found: `200 {"value":"{value}","found":true}`, absent: `200 {"value":"","found":false}`,
@@ -86,7 +86,7 @@ var styles = map[string]style{
 	"the same with a wide missing": {
 		found: `200 {"value":"{value}","found":true}`, absent: `200 {"value":"","found":false}`,
 		refusedGet: `200 {"value":"","found":false,"error":"not the leader"}`,
-		declared:   httpkv.Replies{Missing: []string{`200 "found":false`}}, asks: "a get of a key that exists",
+		declared:   httpkv.Replies{Missing: []string{`200 "found":false`}},
 	},
 	"a status in words":             {created: `200 {"status":"ok"}`, found: `200 {"value":"{value}"}`, refused: `200 {"status":"not_leader"}`},
 	"a refusal in place of a value": {created: "200 OK", refused: "200 ask n1"},
@@ -97,12 +97,21 @@ var styles = map[string]style{
 	"a timeout that differs only in its code": {
 		found: `200 {"code":200,"value":"{value}"}`, timeoutGet: `200 {"code":504,"value":""}`, asks: asksAtEnd,
 	},
+	"the node that answers": {
+		created: `200 {"header":{"member":"{node}","revision":{index}}}`, absent: `200 {"header":{"member":"{node}","revision":{index}}}`,
+		found: `200 {"header":{"member":"{node}","revision":{index}},"value":"{value}"}`, refused: "forward",
+	},
+	"a server error for no key": {absent: "500 key not found", timeout: "500 timeout"},
+	"an error that only its message tells from a timeout": {
+		found: `200 {"status":"ok","value":"{value}"}`, absent: `200 {"status":"error","message":"no such key"}`,
+		timeoutGet: `200 {"status":"error","message":"timeout"}`, asks: asksAtEnd,
+	},
 	"an empty 200 as a refusal":  {created: "200 OK", refused: "200", refusedGet: "503", asks: "a put that had no effect"},
 	"a refusal like a mismatch":  {created: `200 {"ok":true}`, notSwapped: `200 {"ok":false}`, refused: `200 {"ok":false}`, refusedGet: "503", asks: "a cas that had no effect"},
 	"ok false for a refused cas": {swapped: `200 {"found":true,"ok":true}`, notSwapped: `200 {"found":true,"ok":false}`},
 	"the same with a wide confirmed": {
 		swapped: `200 {"found":true,"ok":true}`, notSwapped: `200 {"found":true,"ok":false}`,
-		declared: httpkv.Replies{Confirmed: []string{`200 "found":true`}, Mismatch: []string{`200 "ok":false`}}, asks: "matches both",
+		declared: httpkv.Replies{Confirmed: []string{`200 "found":true`}, Mismatch: []string{`200 "ok":false`}},
 	},
 }
 
@@ -137,7 +146,7 @@ func (s *styledStore) node(isLeader bool) http.HandlerFunc {
 		s.index++
 		replying(strings.NewReplacer("{key}", key, "{value}", value, "{value64}", base64.StdEncoding.EncodeToString([]byte(value)), "{old}", old,
 			"{index}", strconv.Itoa(s.index), "{term}", strconv.Itoa(s.term), "{leader}", []string{"alpha", "beta"}[s.term-1],
-			"{random}", rand.Text()+"7").Replace(line))(w, r)
+			"{node}", map[bool]string{true: "alpha", false: "beta"}[isLeader], "{random}", rand.Text()+"7").Replace(line))(w, r)
 	}
 }
 
@@ -316,7 +325,7 @@ func TestARunAsksForTheLineThatInitWouldWrite(t *testing.T) {
 	store := described()
 
 	isProven := store.Prove(t.Context(), c, time.Minute, nil)
-	if err := store.Err(); isProven || !strings.Contains(fmt.Sprint(err), `confirmed: ['put 200 {"ok":true,"commit":*}', `) {
+	if err := store.Err(); isProven || !strings.Contains(fmt.Sprint(err), `confirmed: ['put 200 "ok":true', `) {
 		t.Errorf("proven: %t; the error is %v", isProven, err)
 	}
 }

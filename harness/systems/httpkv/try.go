@@ -24,15 +24,20 @@ import (
 var ErrNotServed = errors.New("the request was not served")
 
 // Try sends each request that does not change the members to a cluster without faults, and compares the meaning of each reply with the
-// effect that a read shows. If that settles lines which the description lacks, the error is an *Incomplete. Any other error shows the first
-// request that does not fit, with its reply. The notes have one line for each thing that a user should know. Try needs Replies, and writes
-// only keys that begin with "raftlab-".
+// effect that a read shows. If that settles lines which the description lacks or which no longer hold, the error is an *Incomplete. If the
+// nodes serve on other ports, it is a *WrongPort. Any other error shows the first request that does not fit, with its reply.
+//
+// The notes have one line for each thing that a user should know. Try needs Replies, and writes only keys that begin with "raftlab-".
 func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, err error) {
-	t := s.newTrial(c)
-	t.isThorough = true
-	if err := t.run(ctx, append(t.steps(), t.tryMember)...); err != nil {
+	t, err := s.tryAndLearnAgain(ctx, c)
+	hasFailedAtOnce := err != nil && !t.hasWriter() && !errors.As(err, new(*Incomplete)) && ctx.Err() == nil
+	if hasFailedAtOnce {
+		return nil, t.explainByPort(ctx, err)
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	if t.loss != nil {
 		t.notes = append(t.notes, t.loss.Error())
 	}
@@ -44,7 +49,7 @@ func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, er
 //
 // Each operation goes to `history`. If that is nil, Err reports a write that the trial lost.
 func (s *System) Prove(ctx context.Context, c harness.Cluster, patience time.Duration, history control.Recording) bool {
-	isDescribed := s.Replies != nil || s.Paths.Role != "" || len(s.StatusPorts) > 0
+	isDescribed := s.Replies != nil || s.Paths.hasRole() || len(s.StatusPorts) > 0
 	for began := time.Now(); isDescribed && !s.proven.Load(); {
 		t := s.newTrial(c)
 		t.history = history
@@ -117,7 +122,9 @@ func (t *trial) steps() []func(context.Context) error {
 	case t.store.lacksRequests():
 		return []func(context.Context) error{t.discover}
 	}
-	return []func(context.Context) error{t.findMethods, t.register, t.findWriter, t.tryWriter, t.tryOtherNodes, t.checkLearned, t.tryStatus}
+	return []func(context.Context) error{
+		t.findMethods, t.register, t.findWriter, t.tryWriter, t.checkFollower, t.tryOtherNodes, t.checkLearned, t.tryStatus,
+	}
 }
 
 func (t *trial) run(ctx context.Context, steps ...func(context.Context) error) error {
@@ -237,8 +244,8 @@ func (t *trial) meaningOf(e exchange) meaning {
 	return it.meaning
 }
 
-// noLeader matches "no leader" and the like, but not a field such as "wrongLeader":false.
-var noLeader = regexp.MustCompile(`(?i)(no|not|wrong|unknown).?(the.|a.|known.)?leader"?\s*($|[^":\s]|:\s*[^f\s])|leader.(is.)?(unknown|not|election)`)
+// noLeader matches "no leader" and the like.
+var noLeader = regexp.MustCompile(`(?i)(no|not|wrong|unknown).?(the.|a.|known.)?leader|leader.(is.)?(unknown|not|election)`)
 
 // mayLackLeader reports whether an election can explain a reply. It only decides whether the trial waits, and never a verdict.
 func (t *trial) mayLackLeader(e exchange) bool {
@@ -246,7 +253,7 @@ func (t *trial) mayLackLeader(e exchange) bool {
 		return true
 	}
 	m := t.meaningOf(e)
-	speaksOfLeader := m == undeclared && noLeader.Match(e.reply.body)
+	speaksOfLeader := m == undeclared && noLeader.MatchString(withoutUnset(string(e.reply.body)))
 	return m.isRefusal() || speaksOfLeader
 }
 
@@ -259,6 +266,9 @@ func (t *trial) noteLoss(write, read exchange) {
 			"the workload registers checks these operations too · %s · %s", write, read)
 	}
 }
+
+// hasWriter reports whether a get has returned the value of a put.
+func (t *trial) hasWriter() bool { return t.read.contains(t.put.op.Value) }
 
 // findWriter sends a put to each node, and looks for one that shows its put.
 func (t *trial) findWriter(ctx context.Context) error {
@@ -278,7 +288,7 @@ func (t *trial) findWriter(ctx context.Context) error {
 	}
 	accepted := slices.IndexFunc(candidates, func(put exchange) bool { return !t.mayLackLeader(put) })
 	eventually(ctx, func() bool { return slices.ContainsFunc(candidates, isShown) || accepted < 0 })
-	if t.read.contains(t.put.op.Value) {
+	if t.hasWriter() {
 		return t.findValue()
 	}
 
@@ -317,7 +327,7 @@ func (t *trial) findValue() error {
 		return err
 	}
 	if it.meaning != undeclared && it.meaning != confirmed {
-		return t.store.wrong(string(it.meaning), "%s also matches a successful read; narrow it with body text · %s", it.written, t.read)
+		return outdated{t.store.wrong(string(it.meaning), "%s also matches a successful read; narrow it with body text · %s", it.written, t.read), it}
 	}
 
 	if !strings.Contains(string(got.body), value) {
@@ -326,11 +336,18 @@ func (t *trial) findValue() error {
 			t.isBase64 = true
 			t.lacking.add("encoding", "base64", got.String())
 		}
+	} else if t.isBase64 && t.isThorough {
+		t.isBase64 = false
+		t.lacking.Lines = append(t.lacking.Lines, Line{Field: "encoding"})
 	}
+
 	path := parseDocument(got.body).pathTo(value)
 	if raw, _ := t.valueIn(got); raw != value && path != "" {
 		t.valuePath = path
 		t.lacking.add("value", path, got.String())
+	} else if raw != value && got.text() == value && t.isThorough {
+		t.valuePath = ""
+		t.lacking.Lines = append(t.lacking.Lines, Line{Field: "value"})
 	}
 
 	if _, decoded := t.valueIn(got); decoded != t.put.op.Value {
@@ -410,7 +427,9 @@ func (t *trial) ambiguous(refusal, genuine exchange, what string) error {
 		advice = fmt.Sprintf("if it is a refusal, write %s, and make sure that %s does not match it, as with %s",
 			t.store.lineWith(notExecuted, string(refusal.op.Kind)+" "+pattern), m, Line{string(m), []string{genuine.reply.loosePattern(t.nodes)}})
 	}
-	return t.store.wrong(string(m), "it matches the reply to %s · %s · the genuine reply: %s · %s", what, refusal, genuine.reply, advice)
+
+	it, _ := t.match(string(refusal.op.Kind), *refusal.reply) // it has a meaning
+	return outdated{t.store.wrong(string(m), "it matches the reply to %s · %s · the genuine reply: %s · %s", what, refusal, genuine.reply, advice), it}
 }
 
 // tryRefusals sends the other writes to a node that has not confirmed its put.
@@ -453,7 +472,7 @@ func (t *trial) tryReads(ctx context.Context, put exchange) error {
 	raw, _ := t.valueIn(*t.read.reply)
 	isUnlike := t.valuePath == "" || read.reply.shape("") != t.read.reply.shape(raw)
 	if m == undeclared && read.reply.isSuccess() && refusesWith2xx && isUnlike {
-		t.learn(notExecuted, "get "+read.reply.loosePattern(t.nodes), read, false)
+		t.learn(notExecuted, "get "+t.refusalPattern(*read.reply), read, false)
 	}
 	return nil
 }
@@ -472,7 +491,7 @@ var hasLabel = regexp.MustCompile(`[\s:=]`)
 // askStatuses returns nil if a node is the leader, and each path is in the status of some node.
 func (t *trial) askStatuses(ctx context.Context) error {
 	s := t.store
-	if s.Paths.Role == "" {
+	if !s.Paths.hasRole() {
 		return nil
 	}
 
@@ -502,6 +521,9 @@ func (t *trial) askStatuses(ctx context.Context) error {
 		if p.path != "" && p.name != "snapshot" && !slices.Contains(found, p.name) { // a young node has no snapshot to report
 			return s.wrong(p.name, "no node's status has a valid value at %s · %s", p.path, sample)
 		}
+	}
+	if !slices.Contains(roles, "leader") && t.isThorough && s.Paths.LeaderID != "" {
+		return s.wrong("leader-id", "no node has the same value at %s and %s · %s", s.Paths.NodeID, s.Paths.LeaderID, sample)
 	}
 	if !slices.Contains(roles, "leader") && (t.isThorough || slices.ContainsFunc(roles, isUnknownRole)) {
 		advice := "if these are codes, add a line such as roles: {follower: 0, candidate: 1, leader: 2}"

@@ -171,7 +171,9 @@ func (s *System) checkStatus() error {
 		case field.path == "":
 		case s.StatusPath == "":
 			return s.wrong(field.name, "requires a status request, such as %s", s.example("GET /status", "Admin/Status {}"))
-		case p.Role == "" || p.Term == "":
+		case (p.NodeID == "") != (p.LeaderID == "") || p.Role != "" && p.LeaderID != "":
+			return s.wrong(field.name, "a status requires either role, or both node-id and leader-id")
+		case !p.hasRole() || p.Term == "":
 			return s.wrong(field.name, "a status requires paths for both role and term")
 		case field.name == "hash" && p.Applied == "":
 			return s.wrong(field.name, "requires a path for applied, the index that the hash was computed at")

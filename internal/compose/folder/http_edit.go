@@ -37,6 +37,19 @@ func SetHTTPField(path, name, line string) error {
 	})
 }
 
+// DeleteHTTPField deletes a field below http or grpc.
+func DeleteHTTPField(path, name string) error {
+	return editHTTP(path, func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error) {
+		old, value := child(api, name)
+		if old == nil {
+			return nil, fmt.Errorf("%s has no field %s below %s", path, name, key.Value)
+		}
+
+		delete(section[key.Value].(map[string]any), name)
+		return slices.Delete(lines, old.Line-1, lastLine(value)), nil
+	})
+}
+
 // ReplaceHTTP turns the field http or grpc into a comment, and writes other fields of x-raftlab before it.
 func ReplaceHTTP(path string, fields map[string]string) error {
 	return editHTTP(path, func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error) {

@@ -46,3 +46,15 @@ func TestInitLeavesAFileAloneThatAnEditWouldGiveAnotherMeaning(t *testing.T) {
 		}
 	}
 }
+
+func TestInitDeletesOneFieldBelowHTTPAndNoOtherLine(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "compose.yml")
+	if err := os.WriteFile(path, []byte("x-raftlab:\n  http:\n    missing:\n    - 404\n    get: GET /{key} # read\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	err := DeleteHTTPField(path, "missing")
+	if got, _ := os.ReadFile(path); err != nil || string(got) != "x-raftlab:\n  http:\n    get: GET /{key} # read\n" {
+		t.Errorf("the file is %q, and the error %v", got, err)
+	}
+}

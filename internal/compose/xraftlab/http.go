@@ -42,10 +42,12 @@ var HTTP = []HTTPField{
 	{Field{"unknown", "The request may or may not take effect. Needed only if the lab asks about such a reply.", "200 timeout"}, Replies},
 	{Field{"follower", "The refusal of a node that isn't the leader. Declares that only the leader serves.", "503 not the leader"}, Replies},
 
-	{Field{"status", "Returns what a node knows about itself. Needs `role` and `term`.", "GET /status"}, Request},
+	{Field{"status", "Returns what a node knows about itself. Needs `term`, and `role` or `leader-id`.", "GET /status"}, Request},
 	{Field{"status-port", "The status port, if it differs from the client port; or one per node, as in `n1=9001,n2=9002`.", "9000"}, Text},
 	{Field{"role", "`leader`, `follower`, `candidate` or `learner`, also as in `StateLeader`; or `true` for the leader.", "raft.state"}, Path},
 	{Field{"roles", "The status value for each role, for example a number; separate several values with commas.", "{follower: 0, candidate: 1, leader: 2}"}, Pairs},
+	{Field{"node-id", "The node's own ID, for `leader-id`.", "header.member_id"}, Path},
+	{Field{"leader-id", "The ID of the leader, in place of `role`. A node is the leader if this equals `node-id`.", "leader"}, Path},
 	{Field{"term", "The term.", "raft.term"}, Path},
 	{Field{"commit", "The commit index.", "commitIndex"}, Path},
 	{Field{"applied", "The index of the last applied entry.", "lastApplied"}, Path},

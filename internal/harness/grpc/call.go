@@ -30,6 +30,9 @@ import (
 	"raftlab/linearizability"
 )
 
+// ErrOtherProtocol means that the server has answered, but not in HTTP/2.
+var ErrOtherProtocol = errors.New("the port doesn't serve gRPC without TLS")
+
 // Server is the address of a server without TLS, and the way to reach it.
 type Server struct {
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
@@ -175,7 +178,7 @@ func (st *stream) await() (Reply, error) {
 		_ = st.send()
 		frame, err := st.framer.ReadFrame()
 		if errors.Is(err, http2.ErrFrameTooLarge) { // the first bytes of HTTP/1 or TLS
-			return Reply{}, errors.New("the port doesn't serve gRPC without TLS")
+			return Reply{}, ErrOtherProtocol
 		} else if err != nil {
 			return Reply{}, err
 		}

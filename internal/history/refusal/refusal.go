@@ -8,7 +8,7 @@ var (
 	follower   = regexp.MustCompile(`(?i)read.?only|is a replica|(not|wrong).?(the.|a.)?(leader|primary)|redirect|status 30[278]\b`)
 	brokenDisk = regexp.MustCompile(`(?i)read-only file system`) // EROFS
 	// unsetField matches a field of a reply that says nothing, such as "not_leader":false.
-	unsetField = regexp.MustCompile(`"\w+": ?(false|null|"")`)
+	unsetField = regexp.MustCompile(`"\w+": ?(false|null|""|0\b|"0"|\[\])`)
 )
 
 // ByFollower reports whether the error of an operation says that the node leaves such operations to the leader.

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/chaos"
@@ -16,6 +19,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/launch/survey"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
@@ -23,6 +27,7 @@ import (
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
+	"raftlab/internal/sorted"
 )
 
 // This file tries the requests in the field http or grpc of x-raftlab.
@@ -32,7 +37,10 @@ import (
 func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 	notes, err := t.store.Try(ctx, c)
 	lacking, isIncomplete := errors.AsType[*httpkv.Incomplete](err)
+	wrongPort, isWrongPort := errors.AsType[*httpkv.WrongPort](err)
 	switch {
+	case isWrongPort:
+		return t.correctPort(wrongPort)
 	case isIncomplete:
 		return completeDescription(t.file, lacking, t.say)
 	case errors.Is(err, httpkv.ErrNotServed):
@@ -54,15 +62,82 @@ func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 // completeDescription writes the lines that the replies of the store have settled, and then returns execute.ErrCorrected.
 func completeDescription(file string, lacking *httpkv.Incomplete, say func(string)) error {
 	for _, line := range lacking.Lines {
-		if err := folder.SetHTTPField(file, line.Field, line.String()); err != nil {
+		var err error
+		done := "wrote   " + line.String()
+		if len(line.Values) > 0 {
+			err = folder.SetHTTPField(file, line.Field, line.String())
+		} else {
+			err = folder.DeleteHTTPField(file, line.Field)
+			done = "deleted " + line.Field
+		}
+
+		if err != nil {
 			return misfit{fmt.Errorf("%w · init couldn't edit the file: %v", lacking, err)}
 		}
-		say("wrote   " + line.String())
+		say(done)
 	}
 	for _, note := range lacking.Notes {
 		say("note    " + note)
 	}
 	return execute.ErrCorrected
+}
+
+// correctPort writes the field port and returns execute.ErrCorrected, unless the user has chosen the port.
+func (t trial) correctPort(wrong *httpkv.WrongPort) error {
+	text, err := os.ReadFile(t.file)
+	if err != nil {
+		return err
+	}
+
+	port := portField(wrong.Ports)
+	switch {
+	case survey.Marked(text):
+		err = survey.Result{Port: port}.Correct(t.file)
+	case !t.hasPort:
+		err = survey.AddField(t.file, "port: "+port)
+	default:
+		return misfit{fmt.Errorf("%w · the requests work with this line in x-raftlab: port: %s", wrong, port)}
+	}
+	if err != nil {
+		return misfit{fmt.Errorf("%w · init couldn't edit the file (%v), so add this to x-raftlab: port: %s", wrong, err, port)}
+	}
+
+	t.say(fmt.Sprintf("changed port: %s, because %v", port, wrong))
+	return execute.ErrCorrected
+}
+
+// portField returns a value such as 9000, or n1=9001,n2=9002.
+func portField(ports map[string]int) string {
+	if different := slices.Compact(slices.Sorted(maps.Values(ports))); len(different) == 1 {
+		return strconv.Itoa(different[0])
+	}
+
+	var pairs []string
+	for node, port := range sorted.All(ports) {
+		pairs = append(pairs, fmt.Sprintf("%s=%d", node, port))
+	}
+	return strings.Join(pairs, ",")
+}
+
+// planAfterSchemaChange returns the plan for the flags. It first removes the lines that name fields which the .proto files no longer have,
+// so that the trial learns them again.
+func planAfterSchemaChange(stdout io.Writer, dir string, flags func() *launch.Flags) (*launch.Plan, error) {
+	for corrections := 0; ; corrections++ {
+		p, err := flags().Plan()
+		gone, isOutdated := errors.AsType[*httpkv.Incomplete](err)
+		if !isOutdated || corrections == correctionsMax {
+			return p, err
+		}
+
+		f, err := launch.OpenFolder(dir)
+		if err != nil {
+			return nil, err
+		}
+		err = completeDescription(f.File(), gone, func(line string) { fmt.Fprintln(stdout, line) })
+		if !errors.Is(err, execute.ErrCorrected) {
+			return nil, exit.Usage("%w", err)
+		}
+	}
 }
 
 // misfit is the error for a store whose replies don't match its description. It counts as control.ErrOption, without that error's text.

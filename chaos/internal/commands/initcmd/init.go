@@ -7,8 +7,9 @@
 //     containers for their ports and roles, and trial tests the client. If one corrects the section, it ends the start with
 //     execute.ErrCorrected, and the run begins again.
 //
-// The state of init is the user's folder. It adds files and fields, and corrects its own marked guesses, but never overwrites what
-// the user wrote. It injects a fault only into a private copy.
+// The state of init is the user's folder. It adds files and fields, and corrects its own marked guesses. Of what the user may have written,
+// it replaces only the lines about replies that it can learn, and only after the store has contradicted them. It injects a fault only into
+// a private copy.
 package initcmd
 
 import (

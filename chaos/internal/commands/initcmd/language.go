@@ -65,7 +65,7 @@ func switchToClient(stdout io.Writer, f *folder.Folder, language string) error {
 	}
 	fmt.Fprintf(stdout, "edit    %s: your requests and paths were copied; declare what the replies mean in the settings at the top\n",
 		templatePath(f, language))
-	for _, name := range []string{"headers", "token", "encoding", "register", "roles", "status-port", "add", "transfer"} {
+	for _, name := range []string{"headers", "token", "encoding", "register", "roles", "leader-id", "status-port", "add", "transfer"} {
 		if _, isSet := f.HTTP.Fields[name]; isSet {
 			fmt.Fprintf(stdout, "        %s was not copied; add it to the client yourself\n", name)
 		}

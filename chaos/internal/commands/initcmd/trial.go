@@ -31,11 +31,12 @@ import (
 // trial is a backend that tests the client as soon as the nodes are ready. If the client reports wrong outcomes, the run does not begin.
 type trial struct {
 	harness.Backend
-	client program.Options
-	store  *httpkv.System // takes the place of the client if it is not nil
-	field  string         // http or grpc, which describes the store
-	file   string         // the compose file with the section
-	say    func(string)
+	client  program.Options
+	store   *httpkv.System // takes the place of the client if it is not nil
+	field   string         // http or grpc, which describes the store
+	file    string         // the compose file with the section
+	hasPort bool           // the section has the field port
+	say     func(string)
 }
 
 // Start starts the cluster, and tests the client against it. It returns the cluster even if the test fails, so that the run can inspect the
@@ -224,7 +225,8 @@ func (t trial) report(node string, claims []program.Claim) error {
 func withTrial(p *launch.Plan) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		if store, isDescribed := harness.Capability[*httpkv.System](t.System); isDescribed && p.Described() {
-			t.Backend = trial{Backend: t.Backend, store: store, field: p.Folder().HTTP.Name, file: p.Folder().File(), say: t.Say}
+			f := p.Folder()
+			t.Backend = trial{Backend: t.Backend, store: store, field: f.HTTP.Name, file: f.File(), hasPort: f.Flags["port"] != "", say: t.Say}
 			return nil
 		}
 

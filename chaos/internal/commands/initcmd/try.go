@@ -20,8 +20,9 @@ import (
 	"raftlab/internal/virtual/overlay"
 )
 
-// correctionsMax limits how often init corrects x-raftlab and starts the project again. The survey and the trial need one correction each.
-const correctionsMax = 4
+// correctionsMax limits how often init corrects x-raftlab and starts the project again. The nodes, the port, the requests and the replies
+// need one correction each.
+const correctionsMax = 5
 
 // tryFolder checks the section against the running project, tests the client, and runs the scenario no-faults. `named` means that the
 // user has given --nodes.
@@ -42,7 +43,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 		}
 		return flags
 	}
-	p, err := calm().Plan()
+	p, err := planAfterSchemaChange(stdout, dir, calm)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/harness/grpc"
 	"raftlab/internal/history/refusal"
 	"raftlab/linearizability"
 )
@@ -41,8 +42,9 @@ type answer struct {
 // Group Replication.
 var failoverAdvice = regexp.MustCompile(`, so delete no-failover.*`)
 
-// wrongRequest matches the replies of an API that no wait will change.
-var wrongRequest = regexp.MustCompile(`^status (2..|40[0145]|415|501|OK|INVALID_ARGUMENT|UNAUTHENTICATED|UNIMPLEMENTED)\b`)
+// wrongRequest matches the replies of an API that no wait will change, and those in another protocol.
+var wrongRequest = regexp.MustCompile(`^status (2..|40[0145]|415|501|OK|INVALID_ARGUMENT|UNAUTHENTICATED|UNIMPLEMENTED)\b|` +
+	`malformed HTTP|` + regexp.QuoteMeta(grpc.ErrOtherProtocol.Error()))
 
 // undeclaredSuccess matches a reply whose meaning init learns only after the survey.
 var undeclaredSuccess = regexp.MustCompile(`^status (2..|OK)\b`)

@@ -3,6 +3,7 @@ package guess
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -12,33 +13,44 @@ import (
 
 // This file proposes the requests that are no operations on keys.
 
-// Status is a request that may return the state of a node, with the paths in its reply. Commit and Applied may be empty.
-type Status struct{ Request, Role, Term, Commit, Applied string }
+var statusMethod = words("(get|query)?(node|raft|cluster|server)?(status|state|info|stats|metrics|health)")
 
-var (
-	statusMethod = words("(get|query)?(node|raft|cluster|server)?(status|state|info|stats|metrics|health)")
-	roleName     = words("(node|raft|current)?(role|state)|isleader")
-	commitName   = words("commit(ted)?(index|idx)?")
-	appliedName  = words("(last)?applied(index|idx)?")
-)
+// statusNames matches the names in a status, by the field of a description.
+var statusNames = map[string]*regexp.Regexp{
+	"role":       words("(node|raft|current)?(role|state|status)|(is)?leader"),
+	"node-id":    words("(node|member|server|self|my|raft)?(id|name|addr|address)|node|self|me"),
+	"leader-id":  words("(current|known|raft)?lead(er)?(node|member)?(id|name|addr|address|hint)?"),
+	"term":       termName,
+	"commit":     words("(raft|last)?commit(ted)?(index|idx)?|raftindex"),
+	"applied":    words("(raft|last)?appl(ied|y)(log)?(index|idx)?"),
+	"hash":       words("(state|data|kv)?(hash|checksum)"),
+	"snapshot":   words("(last)?snap(shot)?(last)?(included)?(index|idx)|lastincluded(index|idx)|snapshot"),
+	"last-index": words("(raft|log)?last(log)?(index|idx)|loglast"),
+	"vote":       words("votedfor|vote"),
+}
 
-// Statuses returns the requests whose replies have a role and a term.
-func Statuses(schema grpc.Schema) (found []Status) {
+// IsStatusPath reports whether the names in a path such as raft.commit_index suggest a field of a description, such as commit.
+func IsStatusPath(field, path string) bool {
+	names := strings.FieldsFunc(strings.ReplaceAll(path, "-", ""), func(r rune) bool { return strings.ContainsRune(".[]'", r) })
+	if len(names) == 0 || slices.ContainsFunc(names[:len(names)-1], describesOthers.MatchString) {
+		return false
+	}
+
+	lastTwo := strings.Join(names[max(0, len(names)-2):], "") // as in snapshot.index
+	return matches(statusNames[field], names[len(names)-1]) || matches(statusNames[field], lastTwo)
+}
+
+// describesOthers matches the name of an object that has the state of other nodes.
+var describesOthers = regexp.MustCompile(`(?i)peers|members|nodes|followers|progress|replicas`)
+
+// Statuses returns the requests whose replies have a term.
+func Statuses(schema grpc.Schema) (requests []string) {
 	for _, m := range schema {
-		if !m.IsUnary() || isAmongPeers(m) || !matches(statusMethod, m.Name()) {
-			continue
-		}
-
-		reply := m.Output()
-		s := Status{
-			Request: schema.NameOf(m) + " {}", Role: pathTo(reply, roleName, 0), Term: pathTo(reply, termName, 0),
-			Commit: pathTo(reply, commitName, 0), Applied: pathTo(reply, appliedName, 0),
-		}
-		if s.Role != "" && s.Term != "" {
-			found = append(found, s)
+		if m.IsUnary() && !isAmongPeers(m) && matches(statusMethod, m.Name()) && pathTo(m.Output(), termName, 0) != "" {
+			requests = append(requests, schema.NameOf(m)+" {}")
 		}
 	}
-	return found
+	return requests
 }
 
 // pathTo returns an empty string if the message has no such field. It doesn't look into lists, whose items may describe other nodes.
