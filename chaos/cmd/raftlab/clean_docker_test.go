@@ -151,6 +151,20 @@ func TestCleanOfAnActiveRunIsRefused(t *testing.T) {
 	}
 }
 
+func TestFaultHealFailsAndSaysHowIfARunMayStillTestTheProject(t *testing.T) {
+	docker := fakeDocker(t, map[string]string{
+		"/images/raftlab/node:lab/json": `{"Id": "image"}`,
+		"/containers/json?compose.project=shop": `[{"Id": "c1", "State": "running",
+			"Labels": {"com.docker.compose.project": "shop", "com.docker.compose.service": "n1"}}]`,
+		"/containers/c1/json":           `{"Id": "c1", "HostConfig": {}, "Config": {}, "State": {"Running": true, "StartedAt": "2026-01-01T00:00:00Z"}}`,
+		"/volumes?raftlab.project=shop": `{"Volumes": [{"Name": "record", "Labels": {"raftlab.run": "far", "raftlab.owner": "another machine"}}]}`,
+	})
+	got := invoke(t, docker, "fault", "heal", "--project", "shop", "--out", t.TempDir())
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "clean --run far") {
+		t.Errorf("raftlab fault heal: exit code %d, want %d and the command that heals:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
+	}
+}
+
 func TestCleanFailsIfItCannotReachTheProjectOfAManualFault(t *testing.T) {
 	out := t.TempDir()
 	journal := noteFault(t, "docker", fault.Partition, "n1", out, "by-hand", "demo.jsonl")

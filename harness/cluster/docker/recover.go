@@ -73,16 +73,40 @@ func CheckUnused(ctx context.Context, project, runID string) error {
 }
 
 func (e *engine) checkUnused(ctx context.Context, project, runID string) error {
+	_, err := e.endedRuns(ctx, project, runID)
+	return err
+}
+
+// endedRuns returns the runs other than runID that have left their record of a project, or the error of CheckUnused.
+func (e *engine) endedRuns(ctx context.Context, project, runID string) (ended []string, _ error) {
 	records, err := e.api.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("label", labelProject+"="+project)})
 	if err != nil {
-		return fmt.Errorf("docker: list the runs that test the project %s: %w", project, late(err))
+		return nil, fmt.Errorf("docker: list the runs that test the project %s: %w", project, late(err))
 	}
 	for _, v := range records.Items {
-		if run, owner := v.Labels[labelRun], v.Labels[labelOwner]; run != runID && !scratch.Ended(owner) {
-			return fmt.Errorf("docker: compose project %s: %w: %s", project, control.ErrInUse, advice(run, owner))
+		switch run, owner := v.Labels[labelRun], v.Labels[labelOwner]; {
+		case run == runID:
+		case scratch.Ended(owner):
+			ended = append(ended, run)
+		default:
+			return nil, fmt.Errorf("docker: compose project %s: %w: %s", project, control.ErrInUse, advice(run, owner))
 		}
 	}
-	return nil
+	return ended, nil
+}
+
+// SweepProject is Sweep for each killed run that has tested a compose project. It returns these runs. If a run may still be testing the
+// project, it changes nothing, and returns the error of CheckUnused.
+func SweepProject(ctx context.Context, project string) ([]string, error) {
+	return withEngine(ctx, func(e *engine) ([]string, error) {
+		runs, err := e.endedRuns(ctx, project, "")
+		for _, run := range runs {
+			if _, err := e.healAndSweep(ctx, run); err != nil {
+				return nil, fmt.Errorf("%w; fix this, and then run %s clean --run %s", err, ownname.Command(), run)
+			}
+		}
+		return runs, err
+	})
 }
 
 func advice(run, owner string) string {

@@ -3,6 +3,7 @@ package manual
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/launch"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/cluster/docker"
 	"raftlab/internal/compose/composefile"
 )
 
@@ -33,7 +36,7 @@ func Command(stdout io.Writer) *cobra.Command {
   dns app name=db1 answer=late    delay DNS replies for db1
   add                             start an empty raftd node, such as lab1, and wait until it's a voter
   remove lab1                     remove a member that add created; your own nodes keep their membership and data
-  heal                            heal every fault injected by this command, and report its effect
+  heal                            heal the faults of this command and of killed runs, and report their effects
   status                          show the nodes, the active faults and their effects so far
 
 Fault types: ` + strings.Join(Verbs(), ", ") + `. raftlab list FAULT shows a type's parameters.
@@ -46,6 +49,13 @@ heals them.`,
 		Args:              checkFaultArgs,
 		ValidArgsFunction: cli.Choices(append(Verbs(), "add", "remove", "heal", "status")...),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if args[0] == "heal" {
+				remains, err := healKilledRuns(stdout, project)
+				if err != nil || !remains {
+					return err
+				}
+			}
+
 			p, err := Open(context.Background(), stdout, project, out, launch.NodeImage) // may compile the agent
 			if err != nil {
 				return err
@@ -64,6 +74,9 @@ heals them.`,
 			switch args[0] {
 			case "heal":
 				err = p.Heal(ctx)
+				if err == nil {
+					err = p.checkRunning(ctx)
+				}
 			case "status":
 				err = p.Status(ctx)
 			case "add":
@@ -86,6 +99,32 @@ heals them.`,
 	c.Flags().StringVar(&tokenFile, "token-file", "",
 		"file containing the raftd auth token (default: $RAFTLAB_TOKEN)")
 	return c
+}
+
+// healKilledRuns heals what killed runs have left in a project. It precedes Open, because it may remove members. If the project is the
+// private copy of such a run, nothing remains of it.
+func healKilledRuns(stdout io.Writer, project string) (remains bool, _ error) {
+	ctx, cancel := context.WithTimeout(context.Background(), launch.RemovalTimeout)
+	defer cancel()
+
+	cluster, err := compose.Attach(ctx, project, launch.NodeImage)
+	if err != nil {
+		return false, err
+	}
+	project = cluster.Project()
+	cluster.Detach()
+
+	remains = true
+	runs, err := docker.SweepProject(ctx, project)
+	for _, run := range runs {
+		if project == docker.ProjectName(run) {
+			fmt.Fprintf(stdout, "removed %s, the private copy of the killed run %s\n", project, run)
+			remains = false
+		} else {
+			fmt.Fprintf(stdout, "healed the faults of the killed run %s\n", run)
+		}
+	}
+	return remains, err
 }
 
 func checkFaultArgs(_ *cobra.Command, args []string) error {

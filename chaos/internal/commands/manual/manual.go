@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/fault"
@@ -258,6 +259,24 @@ func (b *Project) Heal(ctx context.Context) error {
 	}
 	fmt.Fprintf(b.stdout, "healed %s; no packet filter rules remain\n", humanize.Count(len(open), "fault"))
 	return fault.CloseIntents(b.journal, open)
+}
+
+// checkRunning returns an error if a node looks as if a fault still held it. The lab leaves such a node alone, because it may be the user's
+// doing.
+func (b *Project) checkRunning(ctx context.Context) error {
+	const killed = 128 + int(syscall.SIGKILL)
+
+	nodes := control.Names(b.cluster)
+	processes, err := fault.Probe(ctx, b.cluster, nodes)
+	held := sets.Filter(nodes, func(node string) bool {
+		p := processes[node]
+		return p.State == harness.Paused || p.State == harness.Exited && p.Exit == killed
+	})
+	if err != nil || len(held) == 0 {
+		return err
+	}
+	return fmt.Errorf("still paused or killed: %s; %s lists no such fault, so pass the --out with which you injected it, "+
+		"or use docker compose unpause or start", humanize.List(held), b.journal)
 }
 
 // names returns the names of all nodes and services.

@@ -144,6 +144,23 @@ func TestAHealSaysThatTheAddedMemberHasLeft(t *testing.T) {
 	}
 }
 
+func TestAHealBringsBackTheNodesOfAKilledRun(t *testing.T) {
+	testenv.Long(t) // not in parallel, because any other run heals these nodes too
+	c := startRunningCluster(t)
+	e2e.WriteFiles(t, c.dir, map[string]string{"faults.txt": "at 1s pause n2 for 200s\nat 2s kill n3 for 200s"})
+
+	const script = `states() { docker ps -a --filter label=com.docker.compose.project=%[1]s --format '{{.State}}' | sort | xargs; }
+		raftlab run --project %[1]s --token-file %[2]s/token --out %[2]s/runs --rate 10 --schedule %[2]s/faults.txt &
+		until [ "$(states)" = "exited paused running" ]; do kill -0 $! || exit 1; sleep 0.2; done
+		kill -9 $!; wait $!
+		raftlab fault heal --project %[1]s --token-file %[2]s/token --out %[2]s/runs && states`
+	said, code := e2e.Shell(t, ".", fmt.Sprintf(script, c.name, c.dir))
+
+	if code != 0 || !strings.Contains(said, "running running running") {
+		t.Errorf("exit code %d:\n%s", code, said)
+	}
+}
+
 func TestAnAddedMemberLeavesEvenIfComposeHasRemovedItsContainer(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
