@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
@@ -49,6 +50,19 @@ type Outcome struct {
 	Accepted   failure.Failure // the symptoms that known findings of a cluster have taken from these
 	Excuse     summary.Excuse  // of the long waits among them
 	Kept       bool            // the summary names the run, so its files stay
+
+	evidence map[string]known.Evidence // by the name of a symptom: see EvidenceOf
+}
+
+// EvidenceOf returns what the run shows about one of its symptoms. Only the first call for a symptom reads the files of the run.
+func (o *Outcome) EvidenceOf(s failure.Symptom) known.Evidence {
+	if o.evidence == nil {
+		o.evidence = map[string]known.Evidence{}
+	}
+	if _, isRead := o.evidence[s.Name()]; !isRead {
+		o.evidence[s.Name()] = known.EvidenceIn(s, o.Result)
+	}
+	return o.evidence[s.Name()]
 }
 
 // ScheduleFile is beside the directory of a run.

@@ -383,7 +383,7 @@ func (x *fixTest) isKnown(s failure.Symptom, result chaos.Result) bool {
 	isTested := failure.Compare(failure.Parse(x.tested).Widened().String(), s) == failure.Same
 	return !isTested && slices.ContainsFunc(x.known, func(f known.Finding) bool {
 		isOtherBug := failure.Parse(f.Check).Widened() != failure.Parse(x.tested).Widened()
-		return isOtherBug && !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result)
+		return isOtherBug && !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result) && f.Fits(known.EvidenceIn(s, result))
 	})
 }
 

@@ -2,6 +2,7 @@ package clusterhunt
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
@@ -17,7 +18,7 @@ import (
 // acceptors returns the positions of the known findings that stand for a symptom of a run. The caller holds the lock.
 func (s *searcher) acceptors(o *hunt.Outcome, symptom failure.Symptom) (positions []int) {
 	for i, f := range s.Summary.Scenarios.Known {
-		if !f.Accepts(s.list.entryOf(o)) || !f.Covers(symptom, o.Result) {
+		if !f.Accepts(s.list.entryOf(o)) || !f.Covers(symptom, o.Result) || !f.Fits(o.EvidenceOf(symptom)) {
 			continue
 		}
 
@@ -42,7 +43,9 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	for _, symptom := range o.Accepted {
 		for _, i := range s.acceptors(o, symptom) {
 			positions = sets.Union(positions, []int{i})
-			if f := &s.Summary.Scenarios.Known[i]; failure.Compare(f.Check, symptom) == failure.Vaguer {
+			f := &s.Summary.Scenarios.Known[i]
+			f.Evidence = f.Evidence.Join(o.EvidenceOf(symptom))
+			if failure.Compare(f.Check, symptom) == failure.Vaguer {
 				f.Vaguer = sets.Union(f.Vaguer, []string{symptom.Identity()})
 			}
 		}
@@ -169,6 +172,39 @@ func (s *searcher) retryKnown(ctx context.Context, first *hunt.Outcome) {
 	s.examined(o, nil)
 }
 
+// retryWithoutFaults executes a run again without its faults, if a finding that needs one has accepted it. The first run of the hunt has
+// done that for the usual workload and settings, but a second bug may need only others.
+func (s *searcher) retryWithoutFaults(ctx context.Context, first *hunt.Outcome) {
+	run := first.Run
+	run.Events = nil
+	run.End = min(run.End, shrinking.FaultlessMax)
+	workload := unusual(run, s.Space.Workloads)
+	hasLargeValues := run.Load.ValueSize > 0
+	if len(first.Accepted) == 0 || workload == "" && len(run.Settings) == 0 && !hasLargeValues || run.Validate() != nil {
+		return
+	}
+
+	s.Lock()
+	needsFault := func(i int) bool { return !s.Summary.Scenarios.Known[i].Fits(known.Evidence{WithoutFaults: true}) }
+	isInDoubt := slices.ContainsFunc(first.Accepted, func(symptom failure.Symptom) bool {
+		return slices.ContainsFunc(s.acceptors(first, symptom), needsFault)
+	})
+	conditions := fmt.Sprint(workload, run.Settings, hasLargeValues)
+	isDue := isInDoubt && !slices.Contains(s.triedWithoutFaults, conditions) && s.affordsVariant(costOf(first), false)
+	if isDue {
+		s.triedWithoutFaults = append(s.triedWithoutFaults, conditions)
+	}
+	s.Unlock()
+	if !isDue {
+		return
+	}
+	o := s.execute(ctx, hunt.Outcome{Run: run, Model: first.Model, Examines: true})
+
+	s.Lock()
+	defer s.Unlock()
+	s.examined(o, nil)
+}
+
 // noteFaults keeps what a team must accept of the variant, and under which special faults a run has shown it. A wrong answer keeps the
 // role of its node, because a team may have accepted only some roles.
 func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
@@ -184,6 +220,7 @@ func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 		v.ExactNeeds = true
 		v.ProvesNeeds = true
 		v.Needs = v.Needs.With(name, known.Accepting(symptom, o.Result))
+		v.AddEvidence(name, o.EvidenceOf(symptom))
 		v.Errors = sets.Union(v.Errors, symptom.ErrorsIn(o.Result))
 	}
 }

@@ -293,3 +293,41 @@ func TestTheFileGrowsByTheErrorThatMakesAKnownSymptomNew(t *testing.T) {
 		t.Errorf("seed 1: this file does not accept the run:\n%s", file)
 	}
 }
+
+func TestAKnownFindingThatNeededAFaultIsNewWithoutOne(t *testing.T) {
+	testenv.Long(t)
+	_, underFaults, _ := hunted(t, failsUnder(fault.Partition, "linearizable"))
+	s, both, _ := hunted(t, staleReads, knownOf(t, underFaults))
+	if s.Verdict != verdict.Fail || !strings.Contains(s.Page(), "needs-fault: false") {
+		t.Fatalf("seed 1:\n%s", s.Page())
+	}
+
+	if s, _, _ := hunted(t, staleReads, knownOf(t, both)); s.Verdict != verdict.Pass || strings.Contains(s.Page(), "replace it with") {
+		t.Errorf("seed 1, with the file of that hunt:\n%s", s.Page())
+	}
+}
+
+func TestAnOlderFindingStillAcceptsAFailureWithoutFaultsAndGetsANarrowerLine(t *testing.T) {
+	s, dir, _ := hunted(t, staleReads, runsAfter(3), knowing(known.Finding{Check: "linearizable", Entries: []string{known.All}}))
+
+	var console strings.Builder
+	s.Print(&console, dir)
+	if len(s.Findings) > 0 || !strings.Contains(console.String(), `- {check: "linearizable", entries: ['*'], needs-fault: true}`) {
+		t.Errorf("seed 1:\n%s", &console)
+	}
+}
+
+func TestAKnownFindingThatNeedsAFaultHidesNoBugThatNeedsOnlyLargeValues(t *testing.T) {
+	testenv.Long(t)
+	withLargeValues := func(run schedule.Schedule) verdict.Check {
+		if run.Load.ValueSize == 0 {
+			return verdict.Check{}
+		}
+		return staleReads(run)
+	}
+
+	accepted := knowing(known.Finding{Check: "linearizable", Entries: []string{known.All}, NeedsFault: new(true)})
+	if s, _, _ := hunted(t, withLargeValues, accepted); s.Verdict != verdict.Fail {
+		t.Errorf("seed 1:\n%s", s.Page())
+	}
+}

@@ -36,6 +36,8 @@ type searcher struct {
 	refuted   map[int][]known.Faults // under which its symptom is that of another bug
 	faultless map[int]bool           // it has occurred without a fault
 
+	triedWithoutFaults []string // the workloads and settings of retryWithoutFaults
+
 	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
 
 	found      findingSet // from which publish makes the findings of the summary
@@ -119,6 +121,9 @@ func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outc
 	planned.Prepare = s.drawing.bound
 	o := s.State.Run(ctx, planned)
 	if o.Searches() {
+		for _, symptom := range o.Symptoms.Primary() {
+			o.EvidenceOf(symptom) // without the lock, because it reads the run
+		}
 		s.doubtKnown(ctx, o)
 	}
 
@@ -155,6 +160,7 @@ func (s *searcher) work(ctx context.Context) bool {
 		s.adaptToMachine(ctx, o, number)
 		s.retryExcused(ctx, o)
 		s.retryKnown(ctx, o)
+		s.retryWithoutFaults(ctx, o)
 	}
 	return ok
 }

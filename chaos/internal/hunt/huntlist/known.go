@@ -18,6 +18,8 @@ type KnownFinding struct {
 	Consequences []string `json:"consequences,omitempty"` // the symptoms of these runs that it has accepted because they follow
 	Vaguer       []string `json:"vaguer,omitempty"`       // those that it has accepted because they show too little to tell them from it
 	Weaker       string   `json:"weaker_model,omitempty"` // by which the hunt has judged its runs since the finding occurred
+
+	Evidence known.Evidence `json:"evidence,omitzero"` // of the runs that it has accepted
 }
 
 // Accepts reports whether its check may fail under an entry.

@@ -5,6 +5,7 @@ package huntlist
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -140,12 +141,15 @@ func (l *List) Join(shard List) {
 
 	for _, f := range shard.Known {
 		same := func(other KnownFinding) bool {
-			return other.Check == f.Check && other.Requests == f.Requests && slices.Equal(other.Entries, f.Entries) && slices.Equal(other.Faults, f.Faults)
+			hasSameEvidence := reflect.DeepEqual(other.NeedsFault, f.NeedsFault) && slices.Equal(other.Causes, f.Causes)
+			return hasSameEvidence && other.Check == f.Check && other.Requests == f.Requests &&
+				slices.Equal(other.Entries, f.Entries) && slices.Equal(other.Faults, f.Faults)
 		}
 		if i := slices.IndexFunc(l.Known, same); i >= 0 {
 			l.Known[i].Runs += f.Runs
 			l.Known[i].Consequences = sets.Union(l.Known[i].Consequences, f.Consequences)
 			l.Known[i].Vaguer = sets.Union(l.Known[i].Vaguer, f.Vaguer)
+			l.Known[i].Evidence = l.Known[i].Evidence.Join(f.Evidence)
 			l.Known[i].Weaker = cmp.Or(l.Known[i].Weaker, f.Weaker)
 		} else {
 			l.Known = append(l.Known, f)

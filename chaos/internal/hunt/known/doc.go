@@ -25,6 +25,12 @@
 // A known stall also hides a second stall that begins before the first has been over for 5 s, and any later stall of the same kind in
 // that run.
 //
+// # The evidence of a finding in a cluster
+//
+// A hunt also writes whether each failed run has had a fault, and the causes that these runs have proven. The same symptom is new if it
+// comes before any fault although the finding needs one, or if its run proves another cause: see [Evidence]. These two fields mean the same
+// in each version, so a file without them accepts what it always has.
+//
 // # The errors of a finding in a cluster
 //
 // A stall, a class of wrong answers or an exit code fits many bugs: see failure.Name.IsClass. Such a finding accepts a symptom only if it lists

@@ -34,6 +34,11 @@ type Finding struct {
 	Entries  []string `yaml:"entries" json:"entries"`                        // patterns: see Lists
 	Errors   []string `yaml:"errors,omitempty" json:"errors,omitempty"`      // patterns: see Unlisted
 
+	// NeedsFault is nil if the file doesn't say, as none of 0.4.0 and earlier does. The finding then accepts its failure without faults too.
+	NeedsFault *bool `yaml:"needs-fault,omitempty" json:"needs_fault,omitempty"`
+	// Causes has the proven causes with which hunts have seen it: see diagnosis.Cause. Without any, the finding accepts each cause.
+	Causes []string `yaml:"causes,omitempty,flow" json:"causes,omitempty"`
+
 	// Exact means that Faults has only what was injected. The version of its file tells.
 	Exact bool `yaml:"-" json:"exact,omitempty"`
 	// Complete means that Faults has each special type that the bug needs, also if it is empty. The version of its file tells.
@@ -139,6 +144,8 @@ const head = `# Findings accepted for now. Pass this file with --known, or set k
 #   faults   clusters only: the special faults it needs; the same symptom is new if it occurs without one of them, or needs more
 #   entries  * matches any text, as in "* at worker → db*"; for a cluster, scenario names or random
 #   errors   clusters only: errors that the nodes may log, without numbers; the same symptom with any other error is new
+#   needs-fault  clusters only: if true, the same symptom is new if it occurs without any fault
+#   causes   clusters only: its proven causes; the same symptom with another proven cause is new
 `
 
 // Text returns the content of a file. Its version is that of its oldest finding, which a later version would narrow.

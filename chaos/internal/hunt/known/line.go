@@ -10,12 +10,12 @@ import (
 // Line returns a finding as one item of the list `findings`, without its empty fields.
 func Line(f Finding) string {
 	var all yaml.Node
-	_ = all.Encode(f) // it has only texts
+	_ = all.Encode(f) // it has only texts and a flag
 
 	item := yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
 	for field := range slices.Chunk(all.Content, 2) {
 		value := field[1]
-		if value.Kind == yaml.ScalarNode {
+		if value.ShortTag() == "!!str" {
 			value.Style = yaml.DoubleQuotedStyle
 		}
 		if value.Value != "" || len(value.Content) > 0 {

@@ -166,7 +166,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		f.Exact = version >= exactVersion && len(f.Faults) > 0
 		f.Complete = version >= completeVersion
 		f.Strict = version >= latestVersion
-		entries += len(f.Entries) + len(f.Errors)
+		entries += len(f.Entries) + len(f.Errors) + len(f.Causes)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; use * to match many", entriesMax)
 		}
@@ -176,7 +176,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 }
 
 func findingOf(n *yaml.Node) (f Finding, _ error) {
-	keys := []string{"check", "reason", "until", "requests", "faults", "entries", "errors"}
+	keys := []string{"check", "reason", "until", "requests", "faults", "entries", "errors", "needs-fault", "causes"}
 	fields, err := fieldsOf(n, keys...)
 	if err != nil {
 		return f, err
@@ -216,6 +216,17 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 	f.Faults, err = faultsOf(fields["faults"])
 	if err != nil {
 		return f, err
+	}
+
+	if value := fields["needs-fault"]; !isNull(value) && value.Decode(&f.NeedsFault) != nil {
+		return f, refuse(value, "needs-fault is %q; write true or false", value.Value)
+	}
+	for _, item := range itemsOf(fields["causes"]) {
+		cause, err := textOf(resolved(item), "a cause")
+		if err != nil {
+			return f, err
+		}
+		f.Causes = append(f.Causes, cause)
 	}
 
 	_, badDay := time.Parse(time.DateOnly, f.Until)

@@ -33,6 +33,9 @@ func limitOf(f huntlist.KnownFinding) string {
 	if failure.Parse(f.Check).HasMessage() {
 		text = "; a second bug with this message would also count as known"
 	}
+	if len(f.Causes) > 0 {
+		text += ", unless a run proves another cause than " + humanize.List(f.Causes)
+	}
 	if failure.Parse(f.Check).IsStall() {
 		text += ", and so would another stall near this one, or a later one of this kind in the same run"
 	}
@@ -129,6 +132,8 @@ func (s *Summary) KnownLines() (lines []string) {
 		}
 		switch {
 		case !ofCluster || !acceptsClass(f):
+		case !f.Fits(known.Evidence{WithoutFaults: true}):
+			text += "; warning: under faults, this accepts the whole class of failures, even from a new bug that logs no other error"
 		case failure.Parse(f.Check).Kind == string(linearizability.LostWrite):
 			text += "; warning: this accepts every lost write, even from a new bug; narrow it, for example with faults: [power-cut]"
 		default:
@@ -186,20 +191,38 @@ const lossReason = "a fault may lose the requests that it hits"
 func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Finding) {
 	exact := !slices.ContainsFunc(f.AllVariants(), (*Finding).hasInexactNeeds)
 	for _, symptom := range f.confirmedSymptoms() {
+		evidence, hasEvidence := f.evidenceFor(listed, symptom)
 		for _, faults := range f.faultsFor(symptom) {
 			k := known.Finding{Check: nameBeside(listed, symptom), Faults: faults, Entries: []string{known.All}}
 			k.Exact = exact && len(faults) > 0
 			k.Complete = f.ProvesNeeds
 			k.Strict = f.ProvesNeeds
+			if hasEvidence {
+				k = k.Narrowed(evidence)
+			}
 
 			hasIt := func(other known.Finding) bool {
 				hasFaults := other.Faults.Within(faults) && len(other.Unnamed(faults.Special())) == 0
-				return other.Check == k.Check && other.Lists(known.Random) && !other.OnlyHit() && hasFaults
+				return other.Check == k.Check && other.Lists(known.Random) && !other.OnlyHit() && hasFaults && other.Fits(evidence)
 			}
 			added = append(added, withErrors(k, sets.Filter(slices.Concat(listed, added), hasIt), f.loggedErrors())...)
 		}
 	}
 	return added
+}
+
+// evidenceFor returns the evidence of all symptoms that the line for one of them stands for: those of its class, and the vaguer ones.
+func (f *Finding) evidenceFor(listed []known.Finding, symptom string) (all known.Evidence, found bool) {
+	for _, v := range f.countingVariants() {
+		for name, evidence := range v.SymptomEvidence {
+			isExplained := failure.Parse(symptom).Diagnosed().Explains(failure.Parse(name).Diagnosed()) && !slices.Contains(f.confirmedSymptoms(), name)
+			if isExplained || nameBeside(listed, name) == nameBeside(listed, symptom) {
+				all = all.Join(evidence)
+				found = true
+			}
+		}
+	}
+	return all, found
 }
 
 // HasAccepted reports whether the known findings of a cluster stand for all that a finding has shown.

@@ -52,6 +52,36 @@ func (s *Summary) knownChangeBlocks() (blocks []document.Block) {
 	for _, line := range known.Merged(needed) {
 		blocks = append(blocks, document.Say("accept", adviceFor(line, listed)), document.Code{known.Line(line)})
 	}
+	return append(blocks, s.narrowingBlocks()...)
+}
+
+// narrowingBlocks has a replacement for each line of the team that accepts more than hunts have seen.
+func (s *Summary) narrowingBlocks() (blocks []document.Block) {
+	for _, f := range s.Scenarios.Known {
+		if f.Expired || isNameOfDoubt(f.Check) {
+			continue
+		}
+
+		// A failure without faults may already be a second bug, and only the team knows which one it has accepted.
+		isInDoubt := f.Evidence.WithoutFaults && f.NeedsFault == nil
+		narrowed := f.Narrowed(known.Evidence{Causes: f.Evidence.Causes})
+		if isInDoubt {
+			narrowed = f.Narrowed(known.Evidence{})
+		}
+
+		var advice string
+		switch {
+		case narrowed.IsLike(f.Finding):
+			continue
+		case isInDoubt:
+			advice = "has accepted a failure without any fault. If that is your bug, add needs-fault: false. If your bug needs a fault"
+		case narrowed.NeedsFault != f.NeedsFault:
+			advice = "also accepts this failure without any fault. If your bug needs one"
+		default:
+			advice = "accepts this failure with any cause. To accept only what this hunt has proven"
+		}
+		blocks = append(blocks, document.Say("narrow", fmt.Sprintf("%q %s, replace it with:", f.Check, advice)), document.Code{known.Line(narrowed)})
+	}
 	return blocks
 }
 
@@ -72,6 +102,15 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 		if isRenamed {
 			return fmt.Sprintf("%q does not name the function that failed. If this is the bug you accepted, "+
 				"replace it with:", old.Check)
+		}
+	}
+
+	for _, old := range sets.Filter(listed, func(old known.Finding) bool { return old.Check == line.Check }) {
+		switch {
+		case line.NeedsFault != nil && !old.Fits(known.Evidence{WithoutFaults: !*line.NeedsFault}):
+			return fmt.Sprintf("%q needs a fault, but this failure came without one. To accept it too, add:", old.Check)
+		case !old.Fits(known.Evidence{Causes: line.Causes}):
+			return fmt.Sprintf("%q has another cause than this failure. To accept it too, add:", old.Check)
 		}
 	}
 

@@ -83,7 +83,7 @@ func (s *Summary) namedDoubts() []doubt {
 	}
 	for _, c := range sets.Filter(s.Scenarios.Cells, func(c huntlist.Cell) bool { return c.Unjudged }) {
 		text := "no run of the scenario " + c.Name() + " had a verdict: " + c.Evidence
-		doubts = append(doubts, doubt{text: text, known: acceptingName("the scenario has no verdict", c.Name())})
+		doubts = append(doubts, doubt{text: text, known: acceptingName(unjudgedScenario, c.Name())})
 	}
 	return doubts
 }
@@ -95,7 +95,7 @@ func (s *Summary) outageDoubt(missing declare.Missing) doubt {
 	}
 
 	text := missing.Why + "; the system failed over in other runs, so set --election to have such a stall reported as a finding"
-	return doubt{text: text, known: acceptingName("an outage has no verdict", known.All)}
+	return doubt{text: text, known: acceptingName(unjudgedOutage, known.All)}
 }
 
 func (s *Summary) neverSucceeds(name string) bool {
@@ -118,7 +118,7 @@ func (s *Summary) callDoubts() (doubts []doubt) {
 		case name == calls.Command(harness.TransferTask):
 			d.notPromised = []string{string(fault.Transfer)}
 		default:
-			d.known = acceptingName(name+" never succeeds", known.All)
+			d.known = acceptingName(name+failingCallSuffix, known.All)
 		}
 		doubts = append(doubts, d)
 	}
@@ -136,13 +136,26 @@ func doubtOf(u Undecided) doubt {
 		d.text = u.Reason
 		fallthrough
 	default:
-		d.known = acceptingName("no verdict: "+u.Check, known.All)
+		d.known = acceptingName(unjudgedCheckPrefix+u.Check, known.All)
 	}
 
 	if u.Dir != "" {
 		d.text += "; see " + u.Dir
 	}
 	return d
+}
+
+// The names under which known.yml accepts doubts.
+const (
+	unjudgedScenario    = "the scenario has no verdict"
+	unjudgedOutage      = "an outage has no verdict"
+	unjudgedCheckPrefix = "no verdict: "
+	failingCallSuffix   = " never succeeds"
+)
+
+func isNameOfDoubt(check string) bool {
+	hasAffix := strings.HasPrefix(check, unjudgedCheckPrefix) || strings.HasSuffix(check, failingCallSuffix)
+	return hasAffix || check == unjudgedScenario || check == unjudgedOutage
 }
 
 func acceptingName(check, entry string) []known.Finding {

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"maps"
 	"time"
 
 	"raftlab/chaos/internal/application"
@@ -90,6 +91,8 @@ type OfCluster struct {
 	ShrinkingCut bool   `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
+	// SymptomEvidence has what these runs have shown about each symptom in Needs. The hunts of 0.4.0 and earlier lack it.
+	SymptomEvidence map[string]known.Evidence `json:"symptom_evidence,omitempty"`
 	// Errors has what the nodes of these runs have logged: see failure.Symptom.ErrorsIn.
 	Errors []string `json:"logged_errors,omitempty"`
 	// ProvenFaults has the special types of faults that a comparison of many runs has shown it to need: see shrinking.Needs. ProvesNeeds
@@ -163,6 +166,14 @@ func (f *Finding) Conditions() findings.Conditions {
 
 // AllSymptoms returns the names of the symptoms in any run of a variant.
 func (f *Finding) AllSymptoms() []string { return sets.Union(f.Symptoms, f.Consequences) }
+
+// AddEvidence adds what further runs have shown about a symptom. A copy of the finding keeps what it had.
+func (f *Finding) AddEvidence(symptom string, e known.Evidence) {
+	all := map[string]known.Evidence{}
+	maps.Copy(all, f.SymptomEvidence)
+	all[symptom] = all[symptom].Join(e)
+	f.SymptomEvidence = all
+}
 
 // ModelFlag returns the end of the command that repeats the finding.
 func (f *Finding) ModelFlag() string {

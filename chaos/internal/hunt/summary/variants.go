@@ -18,6 +18,10 @@ func (f *Finding) Absorb(other *Finding) {
 		f.Needs = f.Needs.With(symptom, sets...)
 	}
 
+	for symptom, evidence := range other.SymptomEvidence {
+		f.AddEvidence(symptom, evidence)
+	}
+
 	further := sets.Except(other.AllSymptoms(), f.AllSymptoms())
 	f.Consequences = append(f.Consequences, further...)
 	if len(further) > 0 && other.Dir != "" {
