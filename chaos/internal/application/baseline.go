@@ -108,6 +108,12 @@ func (p Phrases) Has(phrase Phrase) bool {
 	return found
 }
 
+// HasLine reports whether a line has phrases, and the set contains all of them.
+func (p Phrases) HasLine(line string) bool {
+	phrases := PhrasesOf(line)
+	return len(phrases) > 0 && len(slices.DeleteFunc(phrases, p.Has)) == 0
+}
+
 func (p Phrases) MarshalJSON() ([]byte, error) {
 	packed, err := binary.Append(nil, binary.BigEndian, []Phrase(p))
 	if err != nil {

@@ -1,6 +1,7 @@
 package application
 
 import (
+	"hash/crc32"
 	"iter"
 	"strings"
 	"unicode"
@@ -22,6 +23,23 @@ func Words(line string) iter.Seq[string] {
 			}
 		}
 	}
+}
+
+// wordsMax limits the work for a line that holds a whole document.
+const wordsMax = 200
+
+// PhrasesOf returns the hashes of the phrases in a line.
+func PhrasesOf(line string) (phrases []Phrase) {
+	var previous uint32
+	for word := range Words(line) {
+		text := []byte(word + " ")
+		phrases = append(phrases, Phrase(crc32.Update(previous, crc32.IEEETable, text)))
+		previous = crc32.ChecksumIEEE(text)
+		if len(phrases) == wordsMax {
+			break
+		}
+	}
+	return phrases
 }
 
 // Shorten makes a text fit into a sentence.

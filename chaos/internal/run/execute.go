@@ -38,6 +38,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*Rec
 		return p.teardown.finish(ctx, r, err)
 	}
 	measureFirstElection(p.observer)
+	p.observer.Commands.Exits().NoteWarmUp(ctx)
 
 	// Keep watch in the background: on the machine's load, the members, the exits, and the verdict so far.
 	stopOverload := overload.Watch()

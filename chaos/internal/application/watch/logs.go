@@ -3,7 +3,6 @@ package watch
 import (
 	"cmp"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"regexp"
 	"slices"
@@ -50,23 +49,6 @@ func isError(line string) bool {
 		return strings.Join(found[1:], "") == ""
 	}
 	return alarming.MatchString(line)
-}
-
-// wordsMax limits the work for a line that holds a whole document.
-const wordsMax = 200
-
-// phrasesOf returns the hashes of the phrases in a line.
-func phrasesOf(line string) (phrases []application.Phrase) {
-	var previous uint32
-	for word := range application.Words(line) {
-		text := []byte(word + " ")
-		phrases = append(phrases, application.Phrase(crc32.Update(previous, crc32.IEEETable, text)))
-		previous = crc32.ChecksumIEEE(text)
-		if len(phrases) == wordsMax {
-			break
-		}
-	}
-	return phrases
 }
 
 // These limit the memory for a log in which each line has new words.
@@ -123,7 +105,7 @@ func (l *logBook) learn(line containers.Line) {
 		maps.DeleteFunc(l.phrases, func(_ application.Phrase, r *rhythm) bool { return r.count == 1 })
 	}
 
-	phrases := phrasesOf(line.Text)
+	phrases := application.PhrasesOf(line.Text)
 	if len(phrases) > 0 {
 		l.latest = line.Text
 		l.learnError(line, phrases)
@@ -228,7 +210,7 @@ func (l *logBook) freeze(at time.Time, usual application.Phrases) {
 
 // compare notes a line if it is a new error.
 func (l *logBook) compare(line containers.Line) {
-	fresh := slices.DeleteFunc(phrasesOf(line.Text), l.usual.Has)
+	fresh := slices.DeleteFunc(application.PhrasesOf(line.Text), l.usual.Has)
 	if line.At.Before(l.frozen) || len(fresh) == 0 {
 		return
 	}
@@ -336,7 +318,7 @@ func (l *logBook) lastErrorBetween(from, to time.Time, isNoise func(containers.L
 
 // isFamiliar reports whether the container has logged such a line before the first fault, if only at its start.
 func (l *logBook) isFamiliar(line containers.Line) bool {
-	return len(slices.DeleteFunc(phrasesOf(line.Text), l.early.Has)) == 0
+	return len(slices.DeleteFunc(application.PhrasesOf(line.Text), l.early.Has)) == 0
 }
 
 // frequent returns the most frequent new errors.

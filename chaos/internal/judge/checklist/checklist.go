@@ -200,7 +200,7 @@ var all = []Check{
 	{Name: Replies, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if a reply that could hide a violation has no declared meaning"},
 	{Name: ServiceExits, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if a service exits with a non-zero code that the lab didn't cause"},
+		FailsIf: "never; the verdict is UNKNOWN if a service exits on its own, or logs a death by a signal or a programming error only under faults"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,

@@ -4,19 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/check"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/record/declare"
-	"raftlab/chaos/internal/record/intervals"
-	"raftlab/internal/sets"
 )
 
-// This file has the small checks of processes: assertions, endless loops, the client program, other services, and leftovers.
+// This file has the small checks of processes: assertions, endless loops, the client program, and leftovers.
 
 // Assertions fails if a node has violated an assertion of the Antithesis SDK.
 func Assertions(rec *record.Record) check.Report {
@@ -53,51 +48,6 @@ func Client(rec *record.Record) check.Report {
 	}
 	reason := "the client exited unexpectedly, so wrong replies may have been recorded as unknown: " + rec.ClientEnds + "; see client.log"
 	return check.Report{Looked: "the client processes"}.Inconclusive(reason)
-}
-
-// ServiceExits is UNKNOWN if a service has exited, because only the user can declare whether that is intended.
-func ServiceExits(rec *record.Record) check.Report {
-	undeclared := undeclaredExits(rec)
-	if len(undeclared) == 0 {
-		return check.Absent
-	}
-
-	var reasons, patterns, lastLines []string
-	for _, e := range undeclared {
-		if !slices.Contains(patterns, e.Pattern()) {
-			patterns = append(patterns, e.Pattern())
-			reasons = append(reasons, e.String())
-			lastLines = append(lastLines, e.LastLines()...)
-		}
-	}
-
-	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(exits.Patterns(rec.Ends.Deliberate), patterns...)}
-	c := check.Report{Looked: humanize.Count(len(undeclared), "exit"), Attach: func(r *verdict.Result) { r.LastLines = lastLines }}
-	c.Lacks(missing)
-	return c.Inconclusive(missing.Why + check.ToAccept("this is intended", missing.Line()))
-}
-
-// undeclaredExits returns the exits of services that need a declaration. It leaves out the proven crashes, because each fails a check of its
-// own.
-func undeclaredExits(rec *record.Record) []exits.OfService {
-	var troubles []application.Trouble
-	end := intervals.Always.To
-	if rec.Halt != nil {
-		end = rec.Halt.At
-	}
-	if a := rec.Application; a != nil {
-		troubles = a.Troubles()
-		if rec.Interrupted { // the faults after the latest recovery have no result
-			end = min(end, a.LastRecovered())
-		}
-	}
-
-	return sets.Filter(rec.Ends.Undeclared(), func(e exits.OfService) bool {
-		hasFailed := func(t application.Trouble) bool {
-			return t.Container == e.Node && t.Symptom == application.Crashes && t.Crash == e.Crash
-		}
-		return e.At < end && !slices.ContainsFunc(troubles, hasFailed)
-	})
 }
 
 // LeftBehind fails if processes or containers remain after the run.

@@ -23,4 +23,9 @@
 // An exit by SIGKILL, SIGTERM, SIGINT or SIGHUP that the lab did not send makes the run UNKNOWN. So does the code 0, or 1 without a
 // panic, after such a signal through Docker, or in a pod with a liveness probe. Other backends cannot see a signal that the node has
 // handled. In virtual time, the lab sees whether the node has ended itself, as with the code 137, and that fails the run.
+//
+// # Services
+//
+// A service of an application, or beside a cluster, needs a declaration for each exit that the lab has not caused (services.go), and for
+// each crash in its log (logged.go). The judge leaves out the clean exits and logged crashes that the service shows without faults too.
 package exits

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
@@ -12,6 +13,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/stacks"
 )
 
@@ -40,6 +42,7 @@ type Log struct {
 	early      []containers.Exit // those of Config.Early that the backend may still report
 	causes     []*noted
 	incomplete string
+	warmUp     *WarmUp
 	judged     []Judged // nil after each change
 }
 
@@ -207,6 +210,31 @@ func (l *Log) NoteStart(ctx context.Context, node string) (started func()) {
 	}
 }
 
+// NoteWarmUp reads what the services have logged before the first fault. A crash among that is no effect of a fault.
+func (l *Log) NoteWarmUp(ctx context.Context) {
+	if l == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	seen := &WarmUp{Services: control.Logged(l.config.Cluster)}
+	if l.config.Services == nil {
+		seen.Services = sets.Except(seen.Services, control.NamesWithDropped(l.config.Cluster))
+	}
+
+	for _, service := range seen.Services {
+		var log strings.Builder
+		_ = l.config.Cluster.Log(ctx, service, &log) // then each crash in this log needs a declaration
+		for _, crash := range panics.Crashes(log.String()) {
+			seen.Crashes = sets.With(seen.Crashes, LoggedCrash{crash, service}.Pattern())
+		}
+	}
+
+	defer l.lock()()
+	l.warmUp = seen
+}
+
 // Last returns the latest exit of a node, which may run again. It is zero if there is none.
 func (l *Log) Last(ctx context.Context, node string) Judged {
 	if l == nil {
@@ -240,6 +268,7 @@ func (l *Log) Record(ctx context.Context) *Record {
 
 func (l *Log) record() *Record {
 	r := &Record{Exits: slices.Clone(l.exits), Services: slices.Clone(l.services), Declarations: l.config.Declarations, Incomplete: l.incomplete}
+	r.WarmUp = l.warmUp
 	for _, n := range l.causes {
 		isNeeded := n.Kind != AnyFault || r.Deliberate != nil
 		if n.isMet && isNeeded {

@@ -16,6 +16,14 @@ type Record struct {
 	Causes   []Cause `json:"causes,omitempty"`
 	Declarations
 	Incomplete string `json:"incomplete,omitempty"` // why exits may be missing
+	// WarmUp is nil if the run has ended before its faults, and in the runs of 0.4.0 and earlier.
+	WarmUp *WarmUp `json:"warm_up,omitempty"`
+}
+
+// WarmUp is what the logs of the services have shown before the first fault.
+type WarmUp struct {
+	Services []string `json:"services,omitempty"` // whose logs the lab has read
+	Crashes  []string `json:"crashes,omitempty"`  // see LoggedCrash.Pattern
 }
 
 // Exit is the end of one process of a node.

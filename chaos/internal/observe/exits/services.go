@@ -6,18 +6,22 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/panics"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
 // This file judges the exits of services. Unlike a node, a service may leave an error to its restart policy. So an exit that the lab has not
-// caused is no failure, but a question that only a declaration answers.
+// caused is no failure, but a question that only a declaration answers. That holds for the code 0 too, which may be that of a pipe or a
+// handler.
 
-// OfService is an exit of a service with a code other than 0, which the lab has not caused.
-type OfService struct{ Exit }
+// OfService is an exit of a service that is no fault of the lab.
+type OfService struct {
+	Exit
+	isExcused bool // the lab has given it a reason
+}
 
-// Undeclared returns those that no declaration accepts. The record may be nil.
-func (r *Record) Undeclared() (all []OfService) {
+// OwnExitsOfServices returns the exits of services without the kills and shutdowns by the lab. The record may be nil.
+func (r *Record) OwnExitsOfServices() (all []OfService) {
 	if r == nil {
 		return nil
 	}
@@ -26,35 +30,69 @@ func (r *Record) Undeclared() (all []OfService) {
 	for _, j := range services.Judge() {
 		hasJoinExcuse := j.Cause.Kind == Starting || j.Cause.Kind == Joining // it is for nodes
 		obeysStop := j.Cause.Kind == Stop                                    // many programs then exit with 1
-		isCaused := j.IsExplained() && !hasJoinExcuse || obeysStop
-
-		e := OfService{j.Exit}
-		if !j.isClean() && !isCaused && !e.named().matches(r.Deliberate) {
-			all = append(all, e)
+		if j.Verdict != Injected {
+			all = append(all, OfService{j.Exit, j.IsExplained() && !hasJoinExcuse || obeysStop})
 		}
 	}
 	return all
 }
 
+// Undeclared returns those that neither a fault nor a declaration explains.
+func (r *Record) Undeclared() []OfService {
+	return sets.Filter(r.OwnExitsOfServices(), func(e OfService) bool {
+		isDeclared := e.at(serviceOf(e.Node)).matches(r.Deliberate) || e.at(e.occasion()).matches(r.Deliberate)
+		return !e.isExcused && !isDeclared
+	})
+}
+
 var replicaNumber = regexp.MustCompile(`[-_]\d+$`)
 
-// named returns the exit with the name of its service as its occasion, as in "worker, code 1:". One lost connection has many error texts,
-// so they share the occasion "worker disconnected".
-func (e OfService) named() Judged {
-	occasion := replicaNumber.ReplaceAllString(e.Node, "")
-	if panics.OfLostConnection(e.Line) {
-		occasion += " disconnected"
-	}
+func serviceOf(container string) string { return replicaNumber.ReplaceAllString(container, "") }
+
+// at returns the exit with an occasion, as in "worker, code 1:".
+func (e OfService) at(occasion string) Judged {
 	return Judged{Exit: e.Exit, Cause: Cause{Kind: Kind(occasion)}}
+}
+
+// occasion returns the service, with what takes the place of the last words in a declaration, as in "worker ECONNREFUSED".
+func (e OfService) occasion() string {
+	service := serviceOf(e.Node)
+	if name := errorName(e.Line); name != "" {
+		return service + " " + name
+	}
+	if PatternOf(e.Line) == "" { // the code alone would accept each exit
+		return service + " without a message"
+	}
+	return service
 }
 
 // Pattern returns a declaration that accepts the exit, and little else.
 func (e OfService) Pattern() string {
-	j := e.named()
-	if panics.OfLostConnection(e.Line) {
-		j.Line = ""
+	start := fmt.Sprintf("^%s, code %d:", regexp.QuoteMeta(e.occasion()), e.Code)
+	if e.occasion() != serviceOf(e.Node) {
+		return start
 	}
-	return j.Pattern()
+	return start + ".*" + withoutQuotes(PatternOf(e.Line))
+}
+
+// withoutQuotes returns a pattern that needs no escapes between the single quotes of YAML or a shell.
+func withoutQuotes(pattern string) string { return strings.ReplaceAll(pattern, "'", ".") }
+
+// disconnected matches what earlier releases have printed for any exit with a word such as "connection". No exit has that occasion now.
+var disconnected = regexp.MustCompile(`(^|\|)\^[\w.-]+ disconnected, code \d+:(\||$)`)
+
+// PatternsInForce is like Patterns for the declared exits, but leaves out the alternatives that match nothing any more.
+func (d Declarations) PatternsInForce() (patterns []string, hasObsolete bool) {
+	for _, pattern := range Patterns(d.Deliberate) {
+		for disconnected.MatchString(pattern) {
+			pattern = strings.Trim(disconnected.ReplaceAllString(pattern, "|"), "|")
+			hasObsolete = true
+		}
+		if pattern != "" {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns, hasObsolete
 }
 
 func (e OfService) String() string {
@@ -77,10 +115,6 @@ const (
 
 // tailOf returns Exit.Tail.
 func tailOf(e Exit, log string) (tail []string) {
-	if e.isClean() {
-		return nil
-	}
-
 	lines := strings.FieldsFunc(mask.Plain(telling(e, log)), func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, line := range lines[max(0, len(lines)-tailLines):] {
 		tail = append(tail, humanize.Printable(humanize.Shorten(strings.ReplaceAll(line, "\t", "    "), tailLineMax)))

@@ -12,7 +12,7 @@ func TestOnlyAnExitOfAServiceThatTheLabHasNotCausedIsAQuestion(t *testing.T) {
 		code  int
 		asks  bool
 	}{
-		"a clean exit":              {AnyFault, 0, false},
+		"a clean exit":              {AnyFault, 0, true},
 		"an error":                  {AnyFault, 1, true},
 		"an abort":                  {AnyFault, 134, true},
 		"a kill from outside":       {AnyFault, 137, true},
@@ -32,24 +32,30 @@ func TestOnlyAnExitOfAServiceThatTheLabHasNotCausedIsAQuestion(t *testing.T) {
 	}
 }
 
-func TestOneLineDeclaresEachLostConnectionOfAServiceAndNothingElse(t *testing.T) {
-	first := OfService{Exit{Node: "worker-1", Code: 1, Line: "broker is gone: EOF"}}
-	declared := Declarations{Deliberate: regexp.MustCompile(first.Pattern())}
-
+func TestALineDeclaresOneErrorOfAServiceAndNothingElse(t *testing.T) {
+	const (
+		refused = "broker is gone: dial tcp 10.0.0.2:5672: connect: connection refused"
+		ofRedis = "redis.exceptions.ConnectionError: Connection closed by server."
+		general = "java.lang.IllegalStateException: no broker"
+	)
 	for _, c := range []struct {
-		node, line string
-		asks       bool
+		declared, node, line string
+		asks                 bool
 	}{
-		{"worker-2", "broker is gone: dial tcp 10.0.0.2:5672: connect: connection refused", false},
-		{"worker-1", "dial tcp: lookup broker: no such host", false},
-		{"worker-1", "ConnectionResetError: [Errno 104] Connection reset by peer", false},
-		{"worker-1", "AttributeError: 'NoneType' object has no attribute 'connect'", true},
-		{"worker-1", "shutting down", true},
-		{"api", "broker is gone: EOF", true},
+		{refused, "worker-2", "cannot ack job f: dial tcp 10.0.0.3:5672: connect: connection refused", false},
+		{refused, "worker-1", "dial tcp: lookup broker: no such host", true},
+		{refused, "worker-1", "the connection was never opened", true},
+		{refused, "api", refused, true},
+		{ofRedis, "worker-1", "redis.exceptions.ConnectionError: Error 111 connecting to redis:6379. Connection refused.", false},
+		{ofRedis, "worker-1", "redis.exceptions.ResponseError: wrong type of connection", true},
+		{general, "worker-1", general, false},
+		{general, "worker-1", "java.lang.IllegalStateException: negative balance", true},
+		{"", "worker-1", "negative balance", true},
 	} {
-		r := &Record{Services: []Exit{{Node: c.node, Code: 1, Line: c.line}}, Declarations: declared}
+		first := OfService{Exit: Exit{Node: "worker-1", Code: 1, Line: c.declared}}
+		r := &Record{Services: []Exit{{Node: c.node, Code: 1, Line: c.line}}, Deliberate: regexp.MustCompile(first.Pattern())}
 		if got := r.Undeclared(); (len(got) > 0) != c.asks {
-			t.Errorf("with %s, the undeclared exits after %q of %s are %v", declared.Deliberate, c.line, c.node, got)
+			t.Errorf("with %s, the undeclared exits after %q of %s are %v", r.Deliberate, c.line, c.node, got)
 		}
 	}
 }

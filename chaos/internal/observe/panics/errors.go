@@ -44,14 +44,9 @@ var (
 // OfNetwork reports whether a line names an error that a partition or a dead peer causes in a correct program.
 func OfNetwork(line string) bool { return ofNetwork.MatchString(line) }
 
-// OfLostConnection reports whether an error looks like that of a lost peer, and names no defect.
-func OfLostConnection(text string) bool {
-	return !defect.MatchString(text) && (OfNetwork(text) || ofLoss.MatchString(text))
-}
-
-// isOfPeer also accepts the error of a graceful shutdown.
+// isOfPeer reports whether an error looks like that of a lost peer or of a graceful shutdown, and names no defect.
 func isOfPeer(text string) bool {
-	return OfLostConnection(text) || ofShutdown.MatchString(text) && !defect.MatchString(text)
+	return !defect.MatchString(text) && (OfNetwork(text) || ofLoss.MatchString(text) || ofShutdown.MatchString(text))
 }
 
 // classify sets OfPeer and OfMain. In Python, the exception that has ended the thread decides. Java has checked exceptions, which a thread
