@@ -409,7 +409,8 @@ func TestPackageImportsOnlyPorcupineAndTheReadersOfFiles(t *testing.T) {
 			}
 			standard := !strings.Contains(strings.Split(name, "/")[0], ".") && name != "raftlab" && !strings.HasPrefix(name, "raftlab/")
 			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/internal/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/text/plaintext",
-				"raftlab/linearizability/internal/search", "raftlab/linearizability/internal/race", "raftlab/internal/history/advice", "raftlab/internal/history/memory"}
+				"raftlab/linearizability/internal/search", "raftlab/linearizability/internal/race", "raftlab/linearizability/internal/leaves",
+				"raftlab/internal/history/advice", "raftlab/internal/history/memory"}
 			if !standard && !slices.Contains(allowed, name) {
 				t.Errorf("%s imports %s, but may import only the standard library and %v", path, name, allowed)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"raftlab/internal/history/memory"
+	"raftlab/linearizability/internal/leaves"
 	"raftlab/linearizability/internal/search"
 )
 
@@ -114,6 +115,11 @@ func problemOf(ctx context.Context, model porcupine.Model, ops []porcupine.Opera
 
 	if model.Equal == nil {
 		p.Equal = equalByDefault
+	} else {
+		p.Identical = func(a, b any) bool {
+			areIdentical, _ := leaves.Identical(a, b)
+			return areIdentical
+		}
 	}
 	if model.Equal == nil && model.Hash == nil {
 		p.Hash = hashByDefault

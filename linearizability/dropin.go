@@ -65,7 +65,7 @@ func CheckPorcupine[E porcupine.Operation | porcupine.Event](model porcupine.Mod
 	var failed sync.Once
 	var timer *time.Timer
 	inRounds(ctx, options, "partition", len(parts), func(_ context.Context, i int, t *turn) Verdict {
-		results[i] = t.race(ctx, model, parts[i], hints, options)
+		results[i] = t.race(ctx, model, race.Job{History: parts[i], Hints: hints}, options)
 		if results[i].Verdict == search.Fail || results[i].Panic != nil {
 			failed.Do(func() { timer = time.AfterFunc(graceAfterIllegal, cancel) })
 			return Fail
@@ -139,7 +139,7 @@ func operationsOf(events []porcupine.Event) []porcupine.Operation {
 }
 
 // race decides a partition in which, as in porcupine, every operation must take effect.
-func (t *turn) race(ctx context.Context, model porcupine.Model, ops []porcupine.Operation, hints []Hint, options Options) (r race.Result) {
+func (t *turn) race(ctx context.Context, model porcupine.Model, job race.Job, options Options) (r race.Result) {
 	defer func() {
 		value := recover() // of Init; the race catches all others
 		if value != nil {
@@ -147,8 +147,8 @@ func (t *turn) race(ctx context.Context, model porcupine.Model, ops []porcupine.
 		}
 	}()
 
-	err := t.search(ctx, len(ops), options, func(mayProceed func(steps, bytes int64) error) search.Verdict {
-		p := problemOf(ctx, model, ops)
+	err := t.search(ctx, len(job.History), options, func(mayProceed func(steps, bytes int64) error) search.Verdict {
+		p := problemOf(ctx, model, job.History)
 		step := p.Step
 		p.Step = func(state any, op int) (bool, any) {
 			if ctx.Err() != nil { // the race itself looks only every few hundred steps, and a model may be slow
@@ -157,7 +157,9 @@ func (t *turn) race(ctx context.Context, model porcupine.Model, ops []porcupine.
 			ok, next := step(state, op)
 			return ok && ctx.Err() == nil, next // a model that was interrupted may return anything
 		}
-		r = race.Solve(race.Job{History: ops, Problem: p, Init: model.Init, Hints: hints}, mayProceed)
+		job.Problem = p
+		job.Init = model.Init
+		r = race.Solve(job, mayProceed)
 		return r.Verdict
 	})
 	if err != nil {

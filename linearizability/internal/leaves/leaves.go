@@ -42,28 +42,6 @@ func mix(a, b uint64) uint64 {
 // Backward visits the leaves of a value from its end. If visit returns false, it skips the rest of the slice that has this leaf.
 func Backward(value any, visit func(Leaf) bool) { walk(reflect.ValueOf(value), 0, 0, visit) }
 
-// Tails visits the leaves at the end of each slice that a value has outside of maps and other slices.
-func Tails(value any, visit func(Leaf) bool) { walkTails(reflect.ValueOf(value), 0, visit) }
-
-// tailBytes is the length of the end of a []byte. That of any other slice is one element.
-const tailBytes = 64
-
-func walkTails(v reflect.Value, depth int, visit func(Leaf) bool) {
-	switch kind := v.Kind(); {
-	case depth == depthMax:
-	case kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
-		walk(v.Slice(max(0, v.Len()-tailBytes), v.Len()), 0, depth, visit)
-	case kind == reflect.Slice && v.Len() > 0:
-		walk(v.Index(v.Len()-1), 0, depth+1, visit)
-	case kind == reflect.Pointer && depth == 0 && !hasLock(v.Elem()): // a deeper one may be the root of a tree
-		walkTails(v.Elem(), depth+1, visit)
-	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			walkTails(v.Field(i), depth+1, visit)
-		}
-	}
-}
-
 // depthMax ends the walk through a linked structure.
 const depthMax = 8
 

@@ -16,7 +16,7 @@ type cost struct {
 const (
 	stepWork  = 8
 	leafWork  = 2
-	levelWork = 2
+	levelWork = 1
 )
 
 func (c *cost) add(steps, equals int64) {
@@ -94,6 +94,9 @@ func (s *scale) metered(p search.Problem, spent *cost, ask func(states int64)) s
 		return ok, next
 	}
 
+	if p.Identical == nil { // the model has no Equal, and == costs less than counting it
+		return p
+	}
 	equal := p.Equal
 	p.Equal = func(a, b any) bool {
 		states := min(s.size(a), s.size(b))

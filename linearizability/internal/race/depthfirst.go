@@ -18,14 +18,13 @@ type depthFirst struct {
 	next, previous []event
 	cursor         event
 
-	top   *node
-	set   fingerprint // of the operations up to top
-	keys  []fingerprint
-	cache map[fingerprint]*node
+	cache
+	top  nodeID
+	set  fingerprint // of the operations up to top
+	keys []fingerprint
 
-	nodes   int64
-	deepest int32   // the length of the longest order so far
-	longest []*node // for each operation, the end of the longest order with it that has been given up
+	deepest int32    // the length of the longest order so far
+	longest []nodeID // for each operation, the end of the longest order with it that has been given up
 }
 
 // event is 2i+1 for the call of operation i, and 2i+2 for its return. Zero is the head of the ring.
@@ -43,23 +42,11 @@ func (f *fingerprint) toggle(key fingerprint) {
 	f[1] ^= key[1]
 }
 
-// node is an order of some operations, with the state after them.
-type node struct {
-	state     any
-	op, depth int32 // its last operation, and its length
-	parent    *node
-	sibling   *node // the next one with the same key in the cache
-	furthest  *node // the longest order that begins with this one
-}
-
-// nodeBytes estimates the memory of a node and its place in the cache, without its state.
-const nodeBytes = 100
-
 func newDepthFirst(p search.Problem) *depthFirst {
 	n := len(p.Operations)
 	d := &depthFirst{
-		Problem: p, next: make([]event, 2*n+1), previous: make([]event, 2*n+1), top: &node{state: p.Init},
-		keys: make([]fingerprint, n), cache: make(map[fingerprint]*node, n), longest: make([]*node, n),
+		Problem: p, next: make([]event, 2*n+1), previous: make([]event, 2*n+1),
+		cache: newCache(p.Init, n), top: root, keys: make([]fingerprint, n), longest: make([]nodeID, n),
 	}
 
 	type timed struct {
@@ -92,7 +79,7 @@ func (d *depthFirst) step() {
 		d.verdict = search.Pass
 	case !d.cursor.isReturn():
 		d.try(d.cursor)
-	case d.top.parent == nil:
+	case d.top == root:
 		d.verdict = search.Fail
 	default:
 		d.back()
@@ -101,7 +88,7 @@ func (d *depthFirst) step() {
 
 func (d *depthFirst) try(call event) {
 	d.cursor = d.next[call]
-	ok, state := d.Step(d.top.state, int(call.op()))
+	ok, state := d.Step(d.state(d.top), int(call.op()))
 	if !ok {
 		return
 	}
@@ -111,23 +98,13 @@ func (d *depthFirst) try(call event) {
 	if d.Hash != nil {
 		key[0] ^= d.Hash(state)
 	}
-	var last *node
-	for known := d.cache[key]; known != nil; known = known.sibling {
-		if d.Equal(state, known.state) {
-			return
-		}
-		last = known
+	depth := d.node(d.top).depth + 1
+	added, isNew := d.add(node{key: key, op: call.op(), depth: depth, parent: d.top}, state, d.Equal)
+	if !isNew {
+		return
 	}
-
-	d.top = &node{state: state, op: call.op(), depth: d.top.depth + 1, parent: d.top}
-	d.top.furthest = d.top
-	if last == nil {
-		d.cache[key] = d.top
-	} else {
-		last.sibling = d.top
-	}
-	d.nodes++
-	d.deepest = max(d.deepest, d.top.depth)
+	d.top = added
+	d.deepest = max(d.deepest, depth)
 
 	d.set.toggle(d.keys[call.op()])
 	for _, e := range [...]event{call, call + 1} {
@@ -139,10 +116,11 @@ func (d *depthFirst) try(call event) {
 
 // back undoes the last operation.
 func (d *depthFirst) back() {
-	left := d.top
+	left := d.node(d.top)
 	d.top = left.parent
-	d.top.furthest = longer(d.top.furthest, left.furthest)
-	d.longest[left.op] = longer(d.longest[left.op], left.furthest)
+	parent := d.node(d.top)
+	parent.furthest = d.longer(parent.furthest, left.furthest)
+	d.longest[left.op] = d.longer(d.longest[left.op], left.furthest)
 
 	call := callOf(left.op)
 	d.set.toggle(d.keys[left.op])
@@ -153,8 +131,8 @@ func (d *depthFirst) back() {
 	d.cursor = d.next[call]
 }
 
-func longer(a, b *node) *node {
-	if a == nil || b.depth > a.depth {
+func (d *depthFirst) longer(a, b nodeID) nodeID {
+	if d.node(b).depth > d.node(a).depth {
 		return b
 	}
 	return a
@@ -163,25 +141,25 @@ func longer(a, b *node) *node {
 // orders ends the search. It returns the longest order with each operation, which is what porcupine draws.
 func (d *depthFirst) orders() (all [][]int) {
 	if d.verdict == search.Pass {
-		return append(all, d.top.order())
+		return append(all, d.order(d.top))
 	}
 
-	for d.top.parent != nil {
+	for d.top != root {
 		d.back()
 	}
-	isListed := map[*node]bool{nil: true}
+	isListed := map[nodeID]bool{root: true}
 	for _, end := range d.longest {
 		if !isListed[end] {
 			isListed[end] = true
-			all = append(all, end.order())
+			all = append(all, d.order(end))
 		}
 	}
 	return all
 }
 
-func (n *node) order() []int {
-	order := make([]int, n.depth)
-	for ; n.parent != nil; n = n.parent {
+func (d *depthFirst) order(end nodeID) []int {
+	order := make([]int, d.node(end).depth)
+	for n := d.node(end); n.depth > 0; n = d.node(n.parent) {
 		order[n.depth-1] = int(n.op)
 	}
 	return order

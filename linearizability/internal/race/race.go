@@ -1,11 +1,13 @@
 // Package race decides a history with a plain porcupine model, in at most a fixed multiple of the calls that porcupine needs.
 //
 // Each order of search is exponential on some histories, so several take turns. One is porcupine's own. Its rivals are the search by levels
-// and, when that slows down, the orders that the outputs reveal. Before a rival calls the model, porcupine's order runs until it has spent
-// more than all rivals together. The first verdict ends the race. No clock takes part, so the result is the same on each machine.
+// and, when that slows down, the orders that the outputs reveal, and the reachable states. Before a rival calls the model, porcupine's order
+// runs until it has spent more than all rivals together. The first verdict ends the race. No clock takes part, so the result is the same on
+// each machine.
 //
 // A rival may ask more of the model than porcupine does: it reaches other states, compares more of them, and keeps them longer. If the
-// model panics there or modifies a state, the rival drops out, and the verdict is porcupine's.
+// model panics there, the rival drops out. A rival's Pass counts after the model has replayed its order, and its Fail only if the model
+// has got each state of the proof as it had returned it.
 package race
 
 import (
@@ -26,19 +28,32 @@ type Job struct {
 	Problem search.Problem
 	Init    func() any // each strategy gets an initial state of its own
 	Hints   []search.Hint
+	First   Strategy // for tests: this rival runs to its end before porcupine's order begins
 }
+
+// Strategy is a participant of the race.
+type Strategy int
+
+const (
+	Porcupine Strategy = iota
+	Levels
+	Outputs
+	Reachable
+)
 
 // Result is the outcome of a race.
 type Result struct {
 	Verdict search.Verdict
 	Orders  [][]int // for Pass a linearization, and otherwise the beginnings of orders that get furthest
 	Panic   error   // of the model, at a call that porcupine would make too
+	IsEarly bool    // the verdict is that of Job.First
 }
 
 // race is one run of Solve.
 type race struct {
 	Job
 	scale
+	witness
 	result Result
 
 	porcupine     *depthFirst // nil after it has run out of memory
@@ -48,6 +63,7 @@ type race struct {
 	askedAt     int64 // the steps at its last call
 	levelBytes  int64
 	hasProposed bool
+	hasExplored bool
 	isOver      bool
 }
 
@@ -58,6 +74,7 @@ func Solve(job Job, mayProceed func(steps, bytes int64) error) Result {
 
 	// An operation that returns before its call can never take effect. Only porcupine's order is made for that.
 	if !slices.ContainsFunc(job.History, func(op porcupine.Operation) bool { return op.Return < op.Call }) {
+		r.runFirst()
 		r.enter(r.byLevels)
 		r.enter(r.byOutputs)
 	}
@@ -67,6 +84,16 @@ func Solve(job Job, mayProceed func(steps, bytes int64) error) Result {
 		r.result.Orders = r.porcupine.orders()
 	}
 	return r.result
+}
+
+// runFirst runs the rival that the job puts first.
+func (r *race) runFirst() {
+	if r.First == Porcupine {
+		return
+	}
+	r.enter([]func(){Levels: r.byLevels, Outputs: r.byOutputs, Reachable: r.byReachableStates}[r.First])
+	r.result.IsEarly = r.isOver
+	r.First = Porcupine
 }
 
 // errOver unwinds a rival when the race has ended.
@@ -94,7 +121,7 @@ const (
 )
 
 // rivalsPercent is what the rivals may spend, compared with porcupine's order.
-const rivalsPercent = 80
+const rivalsPercent = 90
 
 // ask returns when a rival may make a call that handles this number of states. It panics if the race ends before that.
 func (r *race) ask(states int64) {
@@ -105,7 +132,7 @@ func (r *race) ask(states int64) {
 		return isEasy || r.spent.calls*rivalsPercent/100 < wanted.calls+spareSteps || r.spent.work*rivalsPercent/100 < wanted.work+spareSteps*stepWork
 	}
 
-	if r.porcupine != nil && isPorcupinesTurn(0) {
+	if r.porcupine != nil && r.First == Porcupine && isPorcupinesTurn(0) {
 		r.runPorcupineWhile(func() bool { return isPorcupinesTurn(turnSteps) })
 	}
 	r.poll()
@@ -145,7 +172,7 @@ func (r *race) poll() {
 
 	bytes := r.levelBytes
 	if r.porcupine != nil {
-		bytes += nodeBytes * r.porcupine.nodes
+		bytes += nodeBytes * int64(r.porcupine.nodes)
 	}
 	err := r.mayProceed(steps, bytes)
 	switch {

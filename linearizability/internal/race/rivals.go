@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"raftlab/linearizability/internal/leaves"
+	"raftlab/linearizability/internal/reachable"
 	"raftlab/linearizability/internal/reveal"
 	"raftlab/linearizability/internal/search"
 )
@@ -14,6 +16,13 @@ func (r *race) rivalProblem() search.Problem {
 	r.ask(1)
 	r.rivals.add(1, 0)
 	p.Init = r.Init()
+	if p.Identical != nil {
+		p.Identical = func(a, b any) bool {
+			areIdentical, read := leaves.Identical(a, b)
+			r.rivals.work += leafWork * int64(read-1) // the first is part of the call of Equal
+			return areIdentical
+		}
+	}
 	return p
 }
 
@@ -74,32 +83,52 @@ func (r *race) follow(proposal []int) (order []int, ok bool) {
 }
 
 // byLevels runs the search of package search.
+func (r *race) byLevels() { r.byLevelsWith(nil) }
+
+// byLevelsWith runs that search with the kinds of the operations, if they are known.
 //
 // Users of porcupine let an operation of unknown outcome return at the end of the history, and have the model accept it in any state. The
 // search is much faster if such operations are optional. That can only add orders, so a Fail stands. So does a Pass, if the unused operations
 // fit into the order. Otherwise they were not of this kind, and the search starts over.
-func (r *race) byLevels() {
+func (r *race) byLevelsWith(kinds []search.Kind) {
 	for _, hasOptionalEnd := range []bool{true, false} {
-		states := witness{maySort: r.initial > 0}
-		found := r.searchLevels(hasOptionalEnd, &states)
-		switch {
-		case found.Verdict == search.Pass:
-			r.passIfComplete(found.Order)
-		case states.isIntact():
-			r.finish(found.Verdict, found.Order)
+		p := r.described(r.noted(r.rivalProblem()), kinds, hasOptionalEnd)
+		found := r.searchLevels(p)
+
+		// A witness for each call takes much time, so only the proof of a Fail is repeated with one.
+		if found.Verdict == search.Fail && r.sawReferences {
+			found = search.Exhaust(r.described(r.witnessed(r.rivalProblem()), kinds, hasOptionalEnd), r.payingForLevels())
 		}
-		if r.isOver || states.sawChange() {
+
+		if found.Verdict == search.Fail {
+			r.finish(search.Fail, found.Order)
 			return
 		}
+		r.passIfComplete(found.Order)
 	}
 }
 
-// slowStepsPerOperation is the pace at which the search by levels lets the proposed orders go first.
-const slowStepsPerOperation = 20
+// described adds what is known about the operations to a problem.
+func (r *race) described(p search.Problem, kinds []search.Kind, hasOptionalEnd bool) search.Problem {
+	p.Operations = slices.Clone(p.Operations)
+	for op, kind := range kinds {
+		p.Operations[op].Kind = kind
+	}
 
-func (r *race) searchLevels(hasOptionalEnd bool, states *witness) search.Result {
-	p := r.rivalProblem()
-	states.note(p.Init)
+	p = p.With(r.Hints, r.History)
+	if hasOptionalEnd {
+		p.Operations = r.withOptionalEnd(p.Operations)
+	}
+	return p
+}
+
+// These are the steps for each operation at which the search by levels lets the proposed orders go first, and then the reachable states.
+const (
+	slowStepsPerOperation     = 30
+	verySlowStepsPerOperation = 100
+)
+
+func (r *race) searchLevels(p search.Problem) search.Result {
 	isReached := make([]bool, len(p.Operations))
 	var reached int64
 	step := p.Step
@@ -108,33 +137,70 @@ func (r *race) searchLevels(hasOptionalEnd bool, states *witness) search.Result 
 			isReached[op] = true
 			reached++
 		}
-		ok, next := step(state, op)
-		if ok {
-			states.note(next)
-		}
-		return ok, next
+		return step(state, op)
 	}
 
-	p = p.With(r.Hints, r.History)
-	if hasOptionalEnd {
-		p.Operations = r.withOptionalEnd(p.Operations)
-	}
-
-	var pairs skeptic
-	equal := p.Equal
-	p.Equal = func(a, b any) bool { return equal(a, b) && pairs.agrees(a, b) }
-
-	var paid int64
+	pay := r.payingForLevels()
 	return search.Solve(p, func(steps, bytes int64) bool {
-		if steps > slowStepsPerOperation*reached {
+		counted := steps - int64(len(p.Operations)) // each of the others reads the whole history, so a short delay is no reason to start it
+		if counted > slowStepsPerOperation*reached {
 			r.enter(r.byOutputs)
 		}
-		work := levelWork*steps + leafWork*int64(states.leaves()+pairs.leaves)
-		r.levelBytes = bytes
-		r.spend(work - paid)
-		paid = work
-		return !states.sawChange()
+		if counted > verySlowStepsPerOperation*reached {
+			r.enter(r.byReachableStates)
+		}
+		return pay(steps, bytes)
 	})
+}
+
+// payingForLevels returns a function that counts the work of one search by levels, and lets it proceed until the race ends.
+func (r *race) payingForLevels() func(steps, bytes int64) bool {
+	var paid int64
+	return func(steps, bytes int64) bool {
+		r.levelBytes = bytes
+		r.spend(levelWork * (steps - paid))
+		paid = steps
+		return true
+	}
+}
+
+// byReachableStates explores the states of an object that has few at each time, once. That refutes the history, or it shows the search by
+// levels which operations only read, and which overwrite the state.
+func (r *race) byReachableStates() {
+	if r.hasExplored {
+		return
+	}
+	r.hasExplored = true
+
+	found := reachable.Explore(r.witnessed(r.rivalProblem()), r.spend)
+	switch {
+	case found.IsRefuted:
+		r.finish(search.Fail, r.orderBefore(found))
+	case found.Kinds != nil:
+		r.byLevelsWith(found.Kinds)
+	}
+}
+
+// drawingStepsPerOperation limits the search for an order that only the drawing needs.
+const drawingStepsPerOperation = 200
+
+// orderBefore returns the beginning of an order that leads up to a refutation, so that the drawing shows the place.
+func (r *race) orderBefore(found reachable.Result) []int {
+	p := r.described(r.rivalProblem(), found.Kinds, true)
+	calledBefore := 0
+	for i, op := range p.Operations {
+		if op.Return >= found.RefutedAt {
+			p.Operations[i].Optional = true
+		}
+		if op.Call <= found.RefutedAt {
+			calledBefore++
+		}
+	}
+
+	pay := r.payingForLevels()
+	return search.Solve(p, func(steps, bytes int64) bool {
+		return pay(steps, bytes) && steps < drawingStepsPerOperation*int64(calledBefore)
+	}).Order
 }
 
 // withOptionalEnd makes the writes optional that return after the last call, if the model accepts them in its initial state.

@@ -38,6 +38,8 @@ var (
 	withOverwrites = policy{readWorth: 2, optionalCost: 9, attemptsPerArrival: 16}
 	// Without them, a wrong choice lasts, and what counts is that a read confirms the order.
 	withoutOverwrites = policy{readWorth: 30, optionalCost: 16, attemptsPerArrival: 2}
+	// If each optional write fills a gap, it brings the due operation closer.
+	withGaps = policy{readWorth: 30, optionalCost: -16, attemptsPerArrival: 2}
 )
 
 const (
@@ -131,8 +133,7 @@ func (s *search) noteIdle(c *config) {
 		if update.class != 0 || s.wasIdle(c, update) { // the rule for a class does not allow for marks
 			continue
 		}
-		ok, next := s.step(c.state, source(op))
-		if ok && s.Equal(c.state, next) {
+		if s.ask(c, source(op)).isIdle {
 			c.done.add(update.slot + s.idleOffset)
 			c.last = &move{before: c.last, source: source(op)}
 			c.rating += s.readWorth
@@ -188,15 +189,16 @@ func (s *search) hasBetter(c *config, sooner []int32, class int32, st stage, can
 
 // try adds the configuration in which a write follows c, and all reads that accept its state follow the write.
 func (s *search) try(c *config, write source, st stage) {
-	ok, next := s.step(c.state, write)
+	a := s.ask(c, write)
 	_, kind := s.describe(write)
 	isUselessIfIdle := write < 0 && kind == Update || write >= 0 && s.wasIdle(c, s.ops[write])
-	if !ok || isUselessIfIdle && s.Equal(c.state, next) {
+	if !a.ok || isUselessIfIdle && a.isIdle {
 		return
 	}
 
 	d := s.draftFrom(c, st)
-	d.state = next
+	d.state = a.next
+	d.stateID = a.to
 	at := s.instant(c, st)
 	switch {
 	case kind == Overwrite && st == hiddenRun:
@@ -225,16 +227,10 @@ func (s *search) try(c *config, write source, st stage) {
 	s.settle()
 }
 
-func (s *search) step(state any, op source) (bool, any) {
-	s.steps++
-	index, _ := s.describe(op)
-	return s.Step(state, index)
-}
-
 // draftFrom makes the draft a copy of c, at a stage.
 func (s *search) draftFrom(c *config, st stage) *config {
 	s.draft = config{
-		state: c.state, visible: c.visible, done: append(s.draft.done[:0], c.done...), spent: c.spent, last: c.last,
+		state: c.state, stateID: c.stateID, visible: c.visible, done: append(s.draft.done[:0], c.done...), spent: c.spent, last: c.last,
 		overwrittenAt: c.overwrittenAt, rating: c.rating, levelCost: c.levelCost + 1, stage: st,
 	}
 	if c.attempt == withOptional { // the rating of the move has this cost

@@ -5,6 +5,7 @@ import "container/heap"
 // config is what the future needs to know about one order of the operations so far.
 type config struct {
 	state   any
+	stateID stateID   // only if there are no overwrites
 	visible any       // in a hidden run, the state to go on with after it
 	done    slots     // the open operations that have taken effect
 	word    [1]uint64 // the memory of a small set
@@ -110,7 +111,16 @@ func (s *search) beats(a, b *config) bool {
 			return false
 		}
 	}
-	return a.spent.atMost(b.spent) && s.Equal(a.state, b.state) && (!isHidden || s.Equal(a.visible, b.visible))
+	if !a.spent.atMost(b.spent) {
+		return false
+	}
+
+	// The two may also differ in reads and idle updates, but the state of `b` would be the same after these.
+	followSameOperations := !s.hasOverwrites && b.spent.atMost(a.spent)
+	if followSameOperations {
+		return s.Equal(a.state, b.state)
+	}
+	return s.AreInterchangeable(a.state, b.state) && (!isHidden || s.AreInterchangeable(a.visible, b.visible))
 }
 
 func (l *level) bucket(hash uint64) **config { return &l.buckets[int(hash>>33)&(len(l.buckets)-1)] }

@@ -53,6 +53,14 @@ type Problem struct {
 	Equal func(a, b any) bool
 	Hash  func(state any) uint64 // optional
 
+	// Identical is optional. With it, Equal alone counts only for states that follow the same operations, which is all that porcupine
+	// compares. Such an Equal may ignore whatever these operations determine, such as the length of a log or a counter of writes.
+	Identical func(a, b any) bool
+
+	// FillsGaps means that Step accepts an optional write only where the history cannot go on without one, such as at a revision that no
+	// reply has. The search then follows these writes depth first, instead of trying to spend few. It never changes the verdict.
+	FillsGaps bool
+
 	// Relaxations is optional. It returns easier problems that are linearizable if the history is, so that one of them can prove
 	// a violation at the operation `stuck`. They should reach back about `distance` operations.
 	Relaxations func(stuck, distance int) []Problem
@@ -71,6 +79,11 @@ func (p Problem) With(hints []Hint, history []porcupine.Operation) Problem {
 		hint(&p, history)
 	}
 	return p
+}
+
+// AreInterchangeable reports whether two states allow the same futures, whichever operations they follow.
+func (p *Problem) AreInterchangeable(a, b any) bool {
+	return p.Equal(a, b) && (p.Identical == nil || p.Identical(a, b))
 }
 
 // Verdict says whether a history is linearizable.

@@ -20,6 +20,8 @@ type search struct {
 	pending  int   // the configurations in all queues
 	arrivals int   // how many configurations have got past a due operation so far
 
+	answers []answer // the last one for each pool, and then for each slot of an update
+
 	// The draft is the configuration that is being built. Most drafts are dropped, so its new moves wait in a buffer.
 	draft    config
 	moves    []move
@@ -34,21 +36,41 @@ type search struct {
 // if that returns false. The result and these numbers depend only on the problem.
 func Solve(p Problem, proceed func(steps, bytes int64) bool) Result {
 	s := newSearch(&p, proceed)
-	r := Result{Verdict: s.run()}
-	r.Order = s.order(s.best)
-	r.Steps = s.steps
+	return s.result(s.run())
+}
+
+// Exhaust is Solve for a problem that probably has no order. It only explores all configurations, level by level.
+func Exhaust(p Problem, proceed func(steps, bytes int64) bool) Result {
+	s := newSearch(&p, proceed)
+	switch {
+	case s.exhaust(math.MaxInt64 / 2):
+		return s.result(Fail)
+	case s.isSolved():
+		return s.result(Pass)
+	}
+	return s.result(Undecided)
+}
+
+func (s *search) result(verdict Verdict) Result {
+	r := Result{Verdict: verdict, Order: s.order(s.best), Steps: s.steps}
 	if r.Verdict == Fail {
-		r.StuckAt = p.Operations[s.ops[s.furthest].index].Return
+		r.StuckAt = s.Operations[s.ops[s.furthest].index].Return
 	}
 	return r
 }
 
 func newSearch(p *Problem, proceed func(steps, bytes int64) bool) *search {
 	s := &search{Problem: p, history: newHistory(p.Operations), cursor: cursor{level: -1}, proceed: proceed}
-	s.policy = withoutOverwrites
-	if s.hasOverwrites {
+	switch {
+	case s.hasOverwrites:
 		s.policy = withOverwrites
+	case p.FillsGaps:
+		s.policy = withGaps
+	default:
+		s.policy = withoutOverwrites
 	}
+
+	s.answers = make([]answer, len(s.pools)+int(s.idleOffset))
 	s.levels = make([]level, len(s.ops))
 	if len(s.ops) > 0 {
 		s.start()
@@ -63,7 +85,7 @@ func (s *search) start() {
 	s.moves = s.moves[:0]
 
 	none := make([]int32, len(s.pools))
-	s.draft = config{state: s.Init, done: make(slots, len(s.readSlots)), spent: &spending{all: none, early: none}, overwrittenAt: -1}
+	s.draft = config{state: s.Init, stateID: initialState, done: make(slots, len(s.readSlots)), spent: &spending{all: none, early: none}, overwrittenAt: -1}
 	s.seek(&s.cursor, 0)
 	s.takeReads(s.opening(0), 0)
 	s.settle()
