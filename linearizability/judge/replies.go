@@ -87,10 +87,14 @@ func (r *Result) checkReplies(ctx context.Context, read reading, o Options) {
 	ops := read.history.Operations
 	m := keyModel{replies: read.replies, countsWrites: read.countsWrites, initial: cmp.Or(r.Initial, o.Initial)}
 	f := read.replies.checkStoreRevisions(ops)
-	if f.Verdict == linearizability.Pass {
+	isNamed := false
+	if f.Verdict == linearizability.Pass && r.Model == "strings" {
+		f, isNamed = contradictingTexts(ctx, read.replies.withOldTexts(ops), m.first().value)
+	}
+	if f.Verdict != linearizability.Fail {
 		f = m.check(ctx, ops, o.Limits)
 	}
-	if f.Verdict == linearizability.Fail {
+	if f.Verdict == linearizability.Fail && !isNamed {
 		f.Reason += read.replies.describe(ops, f.Operations)
 	}
 
@@ -102,6 +106,26 @@ func (r *Result) checkReplies(ctx context.Context, read reading, o Options) {
 	if r.Violation != nil {
 		r.Keys = []linearizability.KeyReport{r.Violation.Report(ops)}
 	}
+}
+
+// withOldTexts returns the operations with a read for each write that has returned the old text. It returns none if no write has, or if a
+// write has a condition.
+func (all replies) withOldTexts(ops []operation) (withReads []operation) {
+	hasCondition := slices.ContainsFunc(all, func(r mapping.Reply) bool { return r.Conditional || r.Compared })
+	if hasCondition || !slices.ContainsFunc(all, func(r mapping.Reply) bool { return r.HasPrevious }) {
+		return nil
+	}
+
+	for _, op := range ops {
+		withReads = append(withReads, op)
+		reply := all.of(&op)
+		if op.Outcome == linearizability.OK && reply.HasPrevious && reply.Previous != "0" { // which may stand for an absent key
+			op.Kind = linearizability.Get
+			op.Got = &reply.Previous
+			withReads = append(withReads, op)
+		}
+	}
+	return withReads
 }
 
 // showCounter reports whether a history has only additions, and these return the count. Without that, they could be those of a set.

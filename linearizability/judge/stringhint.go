@@ -17,6 +17,8 @@ type piece struct {
 	isPut bool
 }
 
+func pieceOf(write *operation) piece { return piece{write.Value, write.Kind != "append"} }
+
 // pieceUse is what the reads of a key say about the writes of one piece.
 type pieceUse struct {
 	class    int32
@@ -44,7 +46,7 @@ func textHint(begin string) linearizability.Hint {
 				continue
 			}
 
-			written := piece{op.Value, op.Kind != "append"}
+			written := pieceOf(op)
 			if pieces[written] == nil {
 				pieces[written] = &pieceUse{class: int32(len(pieces) + unshownClass + 1), mayShow: op.Value == ""}
 			}

@@ -16,6 +16,46 @@ import (
 // an empty text.
 func texts(ctx context.Context, ops []linearizability.Operation, o Options) Result {
 	begin := textOf(o.Initial)
+	f, isFound := contradictingTexts(ctx, ops, begin)
+	if isFound {
+		f = confirmedBySearch(ctx, f, ops, begin, o.Limits)
+	} else {
+		f = searchTexts(ctx, ops, begin, o.Limits)
+	}
+
+	var r Result
+	r.Found(ops, "linearizable", f)
+	return r
+}
+
+// contradictingTexts looks for a violation that needs no search.
+func contradictingTexts(ctx context.Context, ops []operation, begin string) (_ linearizability.Finding, isFound bool) {
+	var f findings
+	f.eachKey(ctx, ops, func(key []operation, f *findings) { textKey(key, begin, f) })
+	return f.result("linearizable", "").finding(count(len(ops), "operation")), len(f.found) > 0
+}
+
+// confirmedBySearch gives a short search and porcupine the key of such a violation. If they find an order, there is no verdict.
+func confirmedBySearch(ctx context.Context, f linearizability.Finding, ops []operation, begin string, limits linearizability.Options) linearizability.Finding {
+	key := f.Evidence.(Result).Violation.Key
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op operation) bool { return op.Key != key })
+	f.CheckedBy = "found by raftlab's own checker alone (over porcupine's budget)"
+	if len(ops) > confirmedMax {
+		return f
+	}
+
+	limits.Steps = cmp.Or(limits.Steps, int64(stepsPerHistory+stepsPerOperation*len(ops)))
+	switch second := searchTexts(ctx, ops, begin, limits); {
+	case second.Verdict == linearizability.Pass:
+		return linearizability.Finding{Verdict: linearizability.Undecided,
+			Reason: "the checkers disagree, so one has a bug: the search finds an order, although " + f.Reason}
+	case second.Verdict == linearizability.Fail && second.ByPorcupine > 0:
+		f.CheckedBy = "this key checked by porcupine"
+	}
+	return f
+}
+
+func searchTexts(ctx context.Context, ops []operation, begin string, limits linearizability.Options) linearizability.Finding {
 	results := map[string]prefixes{}
 	for i := range ops {
 		op := &ops[i]
@@ -26,10 +66,7 @@ func texts(ctx context.Context, ops []linearizability.Operation, o Options) Resu
 	for key, reads := range results {
 		results[key] = longest(reads)
 	}
-
-	var r Result
-	r.Found(ops, "linearizable", linearizability.CheckModel(ctx, ops, textModel(begin, results), o.Limits, textHint(begin)))
-	return r
+	return linearizability.CheckModel(ctx, ops, textModel(begin, results), limits, textHint(begin))
 }
 
 func textOf(got *string) string {

@@ -144,3 +144,75 @@ func TestAppendsOfTwentyClientsNeedFewStepsForEachOperation(t *testing.T) {
 		t.Errorf("got %s (%s) and %s (%s), want PASS, and FAIL for operation %d", correct.Verdict, correct.Reason, stale.Verdict, stale.Reason, ops[last].ID)
 	}
 }
+
+func TestAFailOfATextNamesTheWriteAndShowsThePlace(t *testing.T) {
+	const abc = "2|<a>|,2|<b>|,2|<c>|,"
+	for ops, says := range map[string]string{
+		abc + "0||<a><b><b><c>":                    `(line 4) shows append <b> (line 2) twice: the text has "<a><b>" followed by "<b><c>" at byte 6`,
+		abc + "2|<b>|,0||<a><b><c><b><b>":          "append <b> (line 2) too often, since only 2 appends",
+		abc + "0||<a><c>":                          `shows that append <b> (line 2) is lost, although it was acknowledged`,
+		abc + "0||<a><b><c>,0||<a><c>":             `the text goes on without it, and has "<a>" followed by "<c>" at byte 3`,
+		abc + "0||<a><b>":                          "does not show append <c> (line 3), although it was acknowledged",
+		abc + "0||<a><b><c>,0||<a><b>":             "(line 5) is stale: it does not show append <c> (line 3)",
+		abc + "0||<a><c><b>":                       "shows append <b> (line 2) after append <c> (line 3)",
+		abc + "0||<a><b><c><d>,2|<d>|":             "shows append <d> (line 5), which began only",
+		abc + "0||<a><b<c>":                        `no sequence of the writes makes: it has "<a>" followed by "<b<c>" at byte 3`,
+		abc + "1|<d>|,0||<d>,0||<a><b><c>":         "(line 6) is stale: it does not show put <d> (line 4)",
+		"0||,1||,3|<a>|,3|<b>|<a>,3|<c>|<a><b><b>": "(line 5) shows append <b> (line 4) twice",
+	} {
+		ask(t, map[string]question{ops: {mitRecords(strings.Split(ops, ",")...), Options{}, "FAIL", says}})
+	}
+}
+
+// smallTexts returns a history in which a write may be lost, doubled or early, and a read may be stale.
+func smallTexts(random *rand.Rand) (ops []operation) {
+	held := []string{""}
+	for i := range 9 {
+		op := overlappingCall(random, i, 2)
+		op.Kind, op.Value = "append", []string{"a", "ab", ""}[random.IntN(3)]
+		if random.IntN(5) > 0 {
+			op.Value = fmt.Sprint("<", i, ">")
+		}
+
+		text := held[len(held)-1]
+		switch n := random.IntN(30); {
+		case n < 11:
+			op.Kind, op.Value, op.Got = linearizability.Get, "", &held[max(0, len(held)-1-random.IntN(2)*random.IntN(3))]
+		case n < 15:
+			op.Kind, held = linearizability.Put, append(held, op.Value)
+		case n == 15:
+			held = append(held, text+strings.Repeat(op.Value, 2*random.IntN(2)))
+		case n == 16:
+			held = append(held, op.Value+text)
+		default:
+			held = append(held, text+op.Value)
+		}
+		if op.Kind != linearizability.Get && random.IntN(5) == 0 {
+			op.Outcome = []linearizability.Outcome{linearizability.Unknown, linearizability.Failed}[random.IntN(5)/4]
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+func TestTheRulesForTextsFindMostViolationsAndNoOthers(t *testing.T) {
+	var failed, named int
+	for seed := range uint64(either(testing.Short(), 1000, 10_000)) {
+		ops := smallTexts(rand.New(rand.NewPCG(seed, 4)))
+		begin := []string{"", "", "", "a"}[seed%4]
+		want := searchTexts(t.Context(), ops, begin, linearizability.Options{})
+		got, isFound := contradictingTexts(t.Context(), ops, begin)
+		if isFound && want.Verdict != linearizability.Fail {
+			t.Fatalf("seed %d: the search says %s (%s), and the rules: %s", seed, want.Verdict, want.Reason, got.Reason)
+		}
+
+		if want.Verdict == linearizability.Fail && begin == "" {
+			failed++
+			named += either(isFound, 1, 0)
+		}
+	}
+	if failed < 100 || named < failed*85/100 {
+		t.Errorf("the rules name %d of %d violations", named, failed)
+	}
+	t.Logf("the rules name %d of %d violations", named, failed)
+}
