@@ -49,6 +49,15 @@ func (r Report) Contradiction(ctx context.Context, ops []linearizability.Operati
 	return difference
 }
 
+// SharingRevision returns the ID of another write that overlaps the given one and has its revision, or zero.
+func (r Report) SharingRevision(id int64) int64 {
+	write := r[id-1]
+	return 1 + int64(slices.IndexFunc(r, func(op *Operation) bool {
+		overlaps := op != write && op.Return >= write.Call && op.Call <= write.Return
+		return overlaps && op.Output.Revision == write.Output.Revision && op.HasWritten() && write.HasWritten()
+	}))
+}
+
 // explanationSteps limits the search for each operation. It may meet a second violation, which needs no proof.
 const explanationSteps = 1000
 

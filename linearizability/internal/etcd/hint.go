@@ -17,7 +17,6 @@ type write struct {
 // evidence is what the responses say about the revisions.
 type evidence struct {
 	highest int64
-	taken   map[int64]bool            // by a write that has a response
 	keysAt  map[int64]map[string]bool // the keys that were read with each ModRevision
 	readAt  map[write]int64           // the ModRevision with which a value was read
 	writers map[write]int             // the number of puts of each value
@@ -28,12 +27,22 @@ type evidence struct {
 // A write without a response can only fill a gap between these revisions, and reads often show which one. If no read shows its values, any
 // other such write of the same keys can replace it.
 func (r Report) Hint(p *search.Problem, history []porcupine.Operation) {
-	e := evidence{taken: map[int64]bool{}, keysAt: map[int64]map[string]bool{}, readAt: map[write]int64{}, writers: map[write]int{}}
+	e := evidence{keysAt: map[int64]map[string]bool{}, readAt: map[write]int64{}, writers: map[write]int{}}
 	ops := make([]*Operation, len(history))
+	var answered, unanswered []*Operation
 	for i := range history {
 		ops[i] = r.at(history[i].Input)
 		e.note(ops[i], !p.Operations[i].Optional)
+		if p.Operations[i].Optional {
+			unanswered = append(unanswered, ops[i])
+		} else {
+			answered = append(answered, ops[i])
+		}
 	}
+	later := newOutlook(answered, unanswered)
+
+	p.Identical = nil // the model's Equal holds for any two states
+	p.FillsGaps = true
 
 	classes := map[string]int32{}
 	for i, op := range ops {
@@ -61,11 +70,12 @@ func (r Report) Hint(p *search.Problem, history []porcupine.Operation) {
 		}
 
 		revision := state.(store).revision + 1
-		if revision > e.highest || e.taken[revision] {
+		if revision > e.highest || later.gaps(revision-1, revision) == 0 {
 			return false, state
 		}
 		ok, next := step(state, i)
-		return ok && next.(store).revision == revision && e.allows(next.(store).snapshot), next
+		made := next.(store).snapshot
+		return ok && made.revision == revision && e.allows(made) && later.allows(made), next
 	}
 }
 
@@ -80,9 +90,6 @@ func (e *evidence) note(op *Operation, isAnswered bool) {
 	}
 
 	e.highest = max(e.highest, op.Output.Revision, op.Input.Compact.Revision)
-	if op.HasWritten() {
-		e.taken[op.Output.Revision] = true
-	}
 	if op.Input.Type == rangeType {
 		e.noteRead(op.Input.Range, op.Output.Range)
 	}
@@ -130,7 +137,7 @@ func (e *evidence) withoutUnreadValues(t transaction) string {
 	for _, s := range t.steps() {
 		_, isRead := e.readAt[write{s.Put.Key, s.Put.Value}]
 		if !isRead {
-			s.Put.Value = value{Value: "unread", Hash: 1} // no real value has both
+			s.Put.Value = unread
 		}
 		form += fmt.Sprintf(" %#v", s)
 	}

@@ -1,8 +1,6 @@
 package etcd
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -19,6 +17,7 @@ func (r Report) at(input any) *Operation { return r[input.(linearizability.Opera
 // store is the state of etcd. It never changes.
 type store struct {
 	*snapshot
+	visible   *visible
 	compacted int64
 	leases    []int64 // sorted
 }
@@ -28,24 +27,28 @@ type snapshot struct {
 	revision int64
 	entries  []*entry // sorted by key
 	before   *snapshot
-	writes   [sha256.Size]byte // a digest of the IDs of the writes so far, which determine all snapshots up to this one
+
+	digest       digest // of all that is visible in this snapshot and the earlier ones
+	refusedReads digest // of the reads that ask for one of these revisions, and do not show it
 }
 
 type entry struct {
 	keyValue
-	lease int64
+	lease  int64
+	digest digest
 }
 
 const firstRevision = 1
 
 // Model returns the specification of the whole store, for linearizability.CheckModel.
 func (r Report) Model() porcupine.Model {
+	empty := store{snapshot: &snapshot{revision: firstRevision}, visible: r.visible(), compacted: -1} // etcd can compact revision 0
 	return porcupine.Model{
-		Init: func() any { return store{snapshot: &snapshot{revision: firstRevision}, compacted: -1} }, // etcd can compact revision 0
-		Hash: func(state any) uint64 { return binary.BigEndian.Uint64(state.(store).writes[:]) },
+		Init: func() any { return empty },
+		Hash: func(state any) uint64 { return state.(store).digest[0] + uint64(state.(store).revision) },
 		Equal: func(a, b any) bool {
 			s, t := a.(store), b.(store)
-			return s.writes == t.writes && s.compacted == t.compacted && slices.Equal(s.leases, t.leases)
+			return s.revision == t.revision && s.digest == t.digest && s.compacted == t.compacted && slices.Equal(s.leases, t.leases)
 		},
 		Step: func(state, input, output any) (bool, any) {
 			op := r.at(input)
@@ -56,7 +59,7 @@ func (r Report) Model() porcupine.Model {
 
 			s := state.(store)
 			isNear := out == nil || !op.hasRevision() || out.Revision == s.revision || out.Revision == s.revision+1
-			if !isNear || !s.apply(input.(linearizability.Operation).ID, &op.Input, out) {
+			if !isNear || !s.apply(&op.Input, out) {
 				return false, state
 			}
 			return out == nil || !op.hasRevision() || out.Revision == s.revision, s
@@ -65,13 +68,13 @@ func (r Report) Model() porcupine.Model {
 }
 
 // apply changes a copy of the state, and reports whether the response is possible, apart from its revision. A nil response is unknown.
-func (s *store) apply(id int64, in *request, out *response) bool {
+func (s *store) apply(in *request, out *response) bool {
 	switch in.Type {
 	case rangeType:
 		past, exists := s.at(in.Range.Revision)
 		return exists && (out == nil || out.Range.shows(past.entries, in.Range))
 	case txnType:
-		return s.transact(id, in.Txn, out)
+		return s.transact(in.Txn, out)
 	case grantType:
 		at, exists := slices.BinarySearch(s.leases, in.LeaseGrant.LeaseID)
 		if !exists && in.LeaseGrant.LeaseID != 0 { // a client without a response has no ID
@@ -82,7 +85,7 @@ func (s *store) apply(id int64, in *request, out *response) bool {
 		s.leases = slices.DeleteFunc(slices.Clone(s.leases), func(lease int64) bool { return lease == revoked })
 		left := slices.DeleteFunc(slices.Clone(s.entries), func(e *entry) bool { return e.lease == revoked && revoked != 0 })
 		if len(left) < len(s.entries) {
-			s.commit(id, left)
+			s.snapshot = s.visible.newSnapshot(s.snapshot, left)
 		}
 	case compactType:
 		return s.compact(in.Compact.Revision, out)
@@ -103,12 +106,6 @@ func (s *store) at(revision int64) (past *snapshot, exists bool) {
 		past = past.before
 	}
 	return past, true
-}
-
-// commit makes the entries the next revision.
-func (s *store) commit(id int64, entries []*entry) {
-	writes := sha256.Sum256(binary.BigEndian.AppendUint64(slices.Clone(s.writes[:]), uint64(id)))
-	s.snapshot = &snapshot{revision: s.revision + 1, entries: entries, before: s.snapshot, writes: writes}
 }
 
 func (s *store) compact(revision int64, out *response) bool {
@@ -140,7 +137,7 @@ func (c condition) holds(entries []*entry) bool {
 }
 
 // transact executes the steps of a transaction. All its writes get one revision, and each step sees the earlier ones.
-func (s *store) transact(id int64, t transaction, out *response) bool {
+func (s *store) transact(t transaction, out *response) bool {
 	hasFailed := slices.ContainsFunc(t.Conditions, func(c condition) bool { return !c.holds(s.entries) })
 	if out != nil && out.Txn.Failure != hasFailed {
 		return false
@@ -162,7 +159,7 @@ func (s *store) transact(id int64, t transaction, out *response) bool {
 			if !exists {
 				entries = slices.Insert(entries, at, nil)
 			}
-			entries[at] = &entry{keyValue{step.Put.Key, step.Put.Value, s.revision + 1, old.Version + 1}, step.Put.LeaseID}
+			entries[at] = s.visible.newEntry(keyValue{step.Put.Key, step.Put.Value, s.revision + 1, old.Version + 1}, step.Put.LeaseID)
 			hasWritten = true
 		case deleteStep:
 			at, _, exists := find(entries, step.Delete.Key)
@@ -177,7 +174,7 @@ func (s *store) transact(id int64, t transaction, out *response) bool {
 	}
 
 	if hasWritten {
-		s.commit(id, entries)
+		s.snapshot = s.visible.newSnapshot(s.snapshot, entries)
 	}
 	return true
 }
