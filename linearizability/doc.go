@@ -16,8 +16,8 @@
 // An operation with an unknown outcome may have happened, or may still happen. The checker treats it as open until the end of the
 // history, and its client continues under a new process id. A read with an unknown outcome is ignored.
 //
-// Porcupine checks each key, within a budget of steps. The package's own checker gives a second opinion, and decides the keys past this
-// budget. If the two disagree, the verdict is UNKNOWN.
+// The package's own checker decides each key. Porcupine gives a second opinion, within a budget of steps.
+// If the two disagree, the verdict is UNKNOWN.
 //
 // If each value is written once, the own checker needs no search: one sweep through time orders the writes
 // (Gibbons and Korach, 1997), also with cas, deletes and unknown outcomes. If replies carry versions, these give the order.

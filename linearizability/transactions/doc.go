@@ -24,5 +24,5 @@
 // The search counts its steps, so its result is the same on each machine. The tests compare all 15 levels with a search over all orders of
 // small random histories.
 //
-// README.md lists the levels, the anomalies and the limits. ../README.md has the speed.
+// README.md lists the levels, the anomalies and the limits.
 package transactions
