@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/internal/history/etcdreport"
@@ -20,6 +21,7 @@ import (
 type etcdReport struct {
 	requests etcd.Report
 	history  linearizability.History // the same operations, in words
+	unread   []string                // the other files of its directory
 }
 
 // etcdClients returns the files with the operations if the paths are such a report, or its files. Otherwise it returns nil.
@@ -124,7 +126,11 @@ func (r *etcdReport) judge(ctx context.Context, o Options) (Result, error) {
 	if result.Verdict == linearizability.Pass && !slices.ContainsFunc(r.requests, (*etcd.Operation).HasWritten) {
 		result.Include(Check{Name: "changes", Verdict: linearizability.Undecided, Reason: unchanged})
 	}
-	result.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: "the watches of etcd's robustness tests, and their data directories"})
+	leftOut := "the watches of etcd's robustness tests, and their data directories"
+	if len(r.unread) > 0 {
+		leftOut += "; not read: " + strings.Join(r.unread, ", ")
+	}
+	result.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: leftOut})
 	if r.history.Torn != "" {
 		result.withdraw("the report is truncated, and the missing part could contain a violation or explain one: " + r.history.Torn)
 	}
@@ -137,6 +143,14 @@ func (r *etcdReport) explain(ctx context.Context, ops []operation, f *linearizab
 		return
 	}
 	id := f.Operations[0]
+	other := r.requests.SharingRevision(id)
+	if other != 0 {
+		f.Operations = []int64{id, other}
+		f.Reason = fmt.Sprintf("%s and %s both returned revision %d, although each write gets a revision of its own",
+			r.history.Operations[id-1].Name(), r.history.Operations[other-1].Name(), r.requests[id-1].Output.Revision)
+		return
+	}
+
 	contradiction := r.requests.Contradiction(ctx, ops, id)
 	if contradiction != "" {
 		f.Reason = r.history.Operations[id-1].Name() + " " + contradiction

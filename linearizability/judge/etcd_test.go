@@ -3,6 +3,7 @@ package judge
 import (
 	"archive/zip"
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"raftlab/internal/history/etcdreport"
 )
@@ -126,6 +128,44 @@ func TestAReportOfEtcdIsReadFromItsDirectory(t *testing.T) {
 	}
 }
 
+func TestEachFileOfAReportOfEtcdIsReadOrNamed(t *testing.T) {
+	stale := fmt.Sprintf(`{"ClientId":2,"Call":30,"Return":40,%s}`, etcdList("", 2, 1, "x 1 2 1"))
+	var gzipped bytes.Buffer
+	packer := gzip.NewWriter(&gzipped)
+	_, err := packer.Write([]byte(stale))
+	err = errors.Join(err, packer.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct{ text, says string }{
+		"client-2/operations.json.gz":  {gzipped.String(), "FAIL"},
+		"client-2/operations.json.zst": {"\x28\xb5\x2f\xfd\x00", "operations.json.zst: it is compressed with zstd"},
+		"client-2.zip":                 {"PK\x03\x04\x00", "client-2.zip: it is a zip archive"},
+		"client-1/operations.json.gz":  {gzipped.String(), "not read: client-*/operations.json.gz"},
+		"client-2/watch.json":          {"{}", "not read: client-*/watch.json"},
+		"operations.json":              {stale, "not read: operations.json"},
+	} {
+		report := t.TempDir()
+		err := os.CopyFS(report, fstest.MapFS{"client-1/operations.json": {Data: []byte(afterTwoWrites())}, name: {Data: []byte(c.text)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		r, err := File(t.Context(), report, Options{})
+		if got := fmt.Sprint(r.Verdict, r.Checks, err); !strings.Contains(got, c.says) {
+			t.Errorf("with %s, got %s, want %q", name, got, c.says)
+		}
+	}
+}
+
+func TestTwoOverlappingWritesOfEtcdWithOneRevisionAreNamed(t *testing.T) {
+	overlapping := afterTwoWrites() + fmt.Sprintf(`{"ClientId":2,"Call":12,"Return":18,%s}`, etcdWrite(3, etcdPut("z", "4", 0)))
+	ask(t, map[string]question{
+		"one revision": {overlapping, Options{}, "FAIL", `put z=4 (line 3) and txn "put x=2, put y=3" (line 2) both returned revision 3`},
+	})
+}
+
 func TestAFailOfEtcdSaysWhatTheStoreHeld(t *testing.T) {
 	const heldX = `for the key "x", but at revision 3 the store held "2" (version 2, written at revision 3)`
 	const deleteX = `{"Type":"delete-operation","Delete":{"Key":"x"}}`
@@ -154,7 +194,7 @@ func realEtcdResults(t *testing.T) (dir string, reports []string) {
 
 	dir = t.TempDir()
 	err = os.CopyFS(dir, archive)
-	reports = etcdreport.Below(dir)
+	reports, _ = etcdreport.Below(dir)
 	if err != nil || len(reports) != 5 {
 		t.Fatalf("found the reports %v, with the error %v", reports, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"raftlab/internal/history/etcdreport"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
@@ -37,6 +38,9 @@ func (o Options) scanFiles(paths []string) (Recorded, error) {
 	clients := etcdClients(paths)
 	if clients != nil {
 		report, err := readEtcd(clients, source.File)
+		if err == nil && len(paths) == 1 {
+			report.unread = etcdreport.Unread(paths[0])
+		}
 		return Recorded{etcd: report}, err
 	}
 

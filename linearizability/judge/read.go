@@ -69,8 +69,11 @@ func (o Options) scanPaths(paths []string) (r Recorded, err error) {
 		if err == nil {
 			return r, nil
 		}
-		reports := etcdreport.Below(path)
-		if len(reports) > 0 {
+		reports, _ := etcdreport.Below(path)
+		switch {
+		case etcdreport.Is(path):
+			err = fmt.Errorf("%s is a report of etcd's robustness tests, but no client has an operations.json, so there is nothing to check", path)
+		case len(reports) > 0:
 			err = fmt.Errorf("%s has %s of etcd's robustness tests; pass one, such as %s", path, count(len(reports), "report"), reports[0])
 		}
 		return r, err

@@ -160,3 +160,18 @@ func TestCheckGivesEachReportInTheResultsOfEtcdItsVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesWhatItSkipsInTheResultsOfEtcd(t *testing.T) {
+	const put = `{"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k"}}]}},"Output":{"Revision":2},"Call":1,"Return":2}`
+	above := t.TempDir()
+	savedHistory(t, put, above, "ci", "results", "TestA", "17", "client-1", "operations.json")
+	savedHistory(t, "{}", above, "ci", "results", "TestB", "18", "client-1", "watch.json")
+	savedHistory(t, "PK", above, "ci", "results", "TestC.zip")
+
+	got := invoke(t, nil, "check", above)
+	for _, want := range []string{"17: 1 operation", "the watches", "18 is a report of etcd's robustness tests, but no client", "TestC.zip: no etcd report"} {
+		if got.code == verdict.ExitPass || !strings.Contains(got.stdout, want) {
+			t.Errorf("exit code %d, want another one than for PASS, and %q in:\n%s%s", got.code, want, got.stdout, got.stderr)
+		}
+	}
+}

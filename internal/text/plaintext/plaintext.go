@@ -213,6 +213,20 @@ func toUTF8(data string) (string, error) {
 	return text, err
 }
 
+// packedFormats are the archives and compressions that this package does not read, with the bytes that identify them.
+var packedFormats = []struct {
+	name   string
+	offset int
+	magic  string
+}{
+	{"a zip archive", 0, "PK\x03\x04"},
+	{"a tar archive", 257, "ustar"},
+	{"a 7z archive", 0, "7z\xbc\xaf\x27\x1c"},
+	{"compressed with zstd", 0, "\x28\xb5\x2f\xfd"},
+	{"compressed with xz", 0, "\xfd7zXZ\x00"},
+	{"compressed with bzip2", 0, "BZh"},
+}
+
 // validate refuses what is no text in UTF-8. If the file was in UTF-16, it also refuses U+FFFD: the decoder puts this character for
 // each half of a surrogate pair and for an odd last byte, so different values would be equal.
 func validate(text string, wide bool) error {
@@ -222,6 +236,11 @@ func validate(text string, wide bool) error {
 
 	if utf8.ValidString(text) && !wide && !strings.Contains(text, "\x00") {
 		return nil
+	}
+	for _, format := range packedFormats {
+		if strings.HasPrefix(text[min(format.offset, len(text)):], format.magic) {
+			return fmt.Errorf("it is %s; unpack it first", format.name)
+		}
 	}
 	for at, r := range text {
 		switch {

@@ -1,10 +1,14 @@
 package plaintext
 
 import (
+	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"unicode/utf16"
 )
 
@@ -51,6 +55,25 @@ func TestAnyOtherEncodingIsRefusedWithItsLine(t *testing.T) {
 	} {
 		if text, err := Decode([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Decode(%q) returned %q and the error %v, want an error with %q", data, text, err, want)
+		}
+	}
+}
+
+func TestAnArchiveIsNamedAsTheCause(t *testing.T) {
+	files := fstest.MapFS{"history.edn": {Data: []byte("[]")}}
+	var zipped, tarred bytes.Buffer
+	asZip := zip.NewWriter(&zipped)
+	packed := gzip.NewWriter(&tarred)
+	asTar := tar.NewWriter(packed)
+	err := errors.Join(asZip.AddFS(files), asZip.Close(), asTar.AddFS(files), asTar.Close(), packed.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for want, data := range map[string][]byte{"a zip archive; unpack": zipped.Bytes(), "a tar archive; unpack": tarred.Bytes()} {
+		_, err := Decode(data)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
 		}
 	}
 }

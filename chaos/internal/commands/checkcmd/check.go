@@ -94,7 +94,7 @@ raftlab help histories lists the models and the --map rules.`,
 				defer debug.SetGCPercent(debug.SetGCPercent(50))
 			}
 
-			return flags.check(ctx, stdout, withRunsOfFolders(args), o)
+			return flags.check(ctx, stdout, args, o)
 		},
 	}
 
@@ -105,8 +105,9 @@ raftlab help histories lists the models and the --map rules.`,
 
 // check judges the paths as one history, or each by itself.
 func (f *checkFlags) check(ctx context.Context, stdout io.Writer, paths []string, o judge.Options) error {
+	paths, noReports := withRunsOfFolders(paths)
 	if len(paths) > 1 && slices.ContainsFunc(paths, isWhole) {
-		return f.checkEach(ctx, stdout, paths, o)
+		return f.checkEach(ctx, stdout, paths, noReports, o)
 	}
 
 	result, err := judged(ctx, paths, o)
@@ -114,10 +115,14 @@ func (f *checkFlags) check(ctx context.Context, stdout io.Writer, paths []string
 		if !f.json {
 			fmt.Fprintln(stdout, humanize.OneLine(err))
 		}
-		return f.checkEach(ctx, stdout, paths, o)
+		return f.checkEach(ctx, stdout, paths, noReports, o)
 	}
 	if err != nil {
 		return err
+	}
+
+	if len(noReports) > 0 {
+		result.Include(judge.Check{Name: leftOutCheck, Verdict: linearizability.Pass, Reason: strings.Join(noReports, ", ") + ": " + noReport})
 	}
 	return f.print(stdout, result, paths)
 }

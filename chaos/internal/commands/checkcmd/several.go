@@ -46,12 +46,13 @@ func isRunOrHunt(path string) bool {
 	return err == nil && info.IsDir() && (!foreign([]string{path}) || saved.RefuseHunt(path) != nil)
 }
 
-// withRunsOfFolders replaces each folder of runs with its contents, and a folder of etcd's results with its reports.
-func withRunsOfFolders(paths []string) (all []string) {
+// withRunsOfFolders replaces each folder of runs with its contents, and a folder of etcd's results with its reports. The second result is
+// what lies beside these reports.
+func withRunsOfFolders(paths []string) (all, noReports []string) {
 	for _, path := range paths {
-		var inside, reports []string
+		var inside, reports, others []string
 		if isWhole(path) && !isRunOrHunt(path) {
-			reports = etcdreport.Below(path)
+			reports, others = etcdreport.Below(path)
 			entries, _ := os.ReadDir(path) // the check reports a path that it cannot read
 			for _, entry := range entries {
 				inside = append(inside, filepath.Join(path, entry.Name()))
@@ -63,11 +64,12 @@ func withRunsOfFolders(paths []string) (all []string) {
 			all = append(all, inside...)
 		case len(reports) > 0 && etcdreport.Clients(path) == nil:
 			all = append(all, reports...)
+			noReports = append(noReports, others...)
 		default:
 			all = append(all, path)
 		}
 	}
-	return all
+	return all, noReports
 }
 
 // withoutRepeats keeps the first of the paths that lead to one place, such as a run and the link `latest`.
@@ -94,16 +96,24 @@ func isSummary(path string) bool {
 // exitsBySeverity orders the exit codes from the best to the worst.
 var exitsBySeverity = []int{verdict.ExitPass, verdict.ExitUnknown, verdict.ExitEnvironment, verdict.ExitUsage, verdict.ExitFail}
 
+const (
+	leftOutCheck = "left out" // names what a verdict does not cover
+	noReport     = "no etcd report (archives must be unpacked first)"
+)
+
 // checkEach gives each path its own verdict, and exits with the worst.
-func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []string, o judge.Options) error {
+func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths, noReports []string, o judge.Options) error {
 	console := stdout
 	if f.json {
 		console = io.Discard
 	}
-	all := checkedSeveral{Verdict: chaos.Pass}
+	all := checkedSeveral{Verdict: chaos.Pass, LeftOut: noReports}
 	worst := exit.Code(verdict.ExitPass)
 	hasRuns := slices.ContainsFunc(paths, isRunOrHunt)
 
+	for _, path := range noReports {
+		fmt.Fprintf(console, "%-11s  %s: %s\n", "skipped", humanize.Printable(path), noReport)
+	}
 	for _, path := range withoutRepeats(paths) {
 		if hasRuns && isSummary(path) {
 			all.LeftOut = append(all.LeftOut, path)
@@ -123,6 +133,11 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 		printMapping(console, result.Result)
 		if result.Mapping != nil {
 			printList(console, "not used", result.Mapping.Unused)
+		}
+		for _, check := range result.Checks {
+			if check.Name == leftOutCheck {
+				printList(console, check.Name, []string{check.Reason})
+			}
 		}
 		printWarnings(console, result.Warnings)
 		f.printHowToDraw(console, result.Result, []string{path})
