@@ -141,9 +141,17 @@ func (r *race) searchLevels(p search.Problem) search.Result {
 	}
 
 	pay := r.payingForLevels()
+	var lastReached, advancedAt int64
 	return search.Solve(p, func(steps, bytes int64) bool {
-		counted := steps - int64(len(p.Operations)) // each of the others reads the whole history, so a short delay is no reason to start it
-		if counted > slowStepsPerOperation*reached {
+		if reached > lastReached {
+			lastReached = reached
+			advancedAt = steps
+		}
+
+		// Each of the others reads the whole history, so a shorter delay is no reason to start it.
+		counted := steps - int64(len(p.Operations))
+		isStuck := counted > advancedAt
+		if isStuck || counted > slowStepsPerOperation*reached {
 			r.enter(r.byOutputs)
 		}
 		if counted > verySlowStepsPerOperation*reached {
