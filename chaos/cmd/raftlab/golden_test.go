@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/labtest/titles"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
@@ -125,6 +126,7 @@ func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
 			if result.Verdict == verdict.Fail {
 				console.PrintStory(&said, result, symptoms)
 			}
+			titles.WantTrue(t, result.Dir)
 			expectGolden(t, "runs/"+name, strings.ReplaceAll(said.String(), result.Dir, "DIR"))
 		})
 	}

@@ -92,11 +92,7 @@ func (o *Outcome) CountAsOrdinary(f *summary.Finding, symptoms failure.Failure) 
 
 // Narrate takes the words for the first violation of a finding from its run, and gives that run a page about this violation.
 func Narrate(f *summary.Finding, symptoms failure.Failure) {
-	otherCheck := func(s failure.Symptom) bool { return s.Check.Name != symptoms[0].Check.Name }
-	first := slices.DeleteFunc(symptoms.ByTime(), otherCheck)[0]
-	if named := symptoms.Like(f.Symptom); len(named) > 0 && named[0].Diagnosed().Loses() {
-		first = named[0]
-	}
+	first := symptoms.Told(f.Symptom)
 	f.Told = first.Name()
 
 	var story report.Story

@@ -90,7 +90,7 @@ var symptomRows = [][]string{
 	{"stale-read-at-deposed-leader", "linearizable", "the leader of an old term missed a write of a later term"},
 	{"stale-read-at-new-leader", "linearizable", "a read around an election missed a write that the next leader had"},
 	{"stale-read-at-leader", "linearizable", "the leader missed a write of its own term, and returned it later"},
-	{"stale-read-at-follower", "linearizable", "a follower missed a write, and returned it later"},
+	{"stale-read-at-follower", "linearizable", "a read sent to a follower missed a write that a later one returned"},
 	{"lost-write-at-deposed-leader", "linearizable", "a leader acknowledged a write as it learned of its successor, and no read ever returned it"},
 	{"lost-write", "linearizable", "a write is missing in all final reads, or at a later leader that has applied its log"},
 	{"phantom-failure", "linearizable", "a refused write took effect"},

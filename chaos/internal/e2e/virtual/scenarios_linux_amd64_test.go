@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/labtest/titles"
 	"raftlab/internal/testenv"
 )
 
@@ -21,13 +22,16 @@ func withSeedOne(t *testing.T, args ...string) (int, string) {
 }
 
 // withFailingSeed is withSeedOne for a test that needs a planted bug to show. Which seeds show it depends on the compiler, so it tries five.
+// It also checks the titles of the failed run.
 func withFailingSeed(t *testing.T, args ...string) (output string) {
 	t.Helper()
 	for seed := 1; seed <= 5; seed++ {
 		var said strings.Builder
-		code := run(t, slices.Concat(args, []string{"--backend", "virtual", "--seed", strconv.Itoa(seed), "--out", t.TempDir()}), &said)
+		out := t.TempDir()
+		code := run(t, slices.Concat(args, []string{"--backend", "virtual", "--seed", strconv.Itoa(seed), "--out", out}), &said)
 		output = strings.Join(strings.Fields(said.String()), " ")
 		if code == verdict.ExitFail {
+			titles.WantTrue(t, filepath.Join(out, "latest"))
 			return output
 		}
 	}

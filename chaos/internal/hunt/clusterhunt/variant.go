@@ -85,7 +85,9 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.Also = o.Symptoms.Without(v.Symptoms).Names()
 	v.Checks = sets.Union(nil, symptoms.Checks())
 	v.Safety = len(symptoms.Of(verdict.Safety)) > 0
-	v.Reason = reasonOf(o, symptoms)
+
+	told := symptoms.Told(v.Symptom) // its sentence stands right below the title
+	v.Reason = reasonOf(o, append(failure.Failure{told}, symptoms...))
 
 	run := o.Until(symptoms)
 	v.Faults = hunt.FaultsOf(run)

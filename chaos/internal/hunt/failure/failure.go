@@ -46,6 +46,20 @@ func (f Failure) ByTime() Failure {
 	return slices.SortedStableFunc(slices.Values(f), func(a, b Symptom) int { return cmp.Compare(at(a), at(b)) })
 }
 
+// Told returns the symptom that gives a finding with this identity its title, events and cause. The failure must not be empty.
+func (f Failure) Told(identity string) Symptom {
+	ofFirstCheck := slices.DeleteFunc(f.ByTime(), func(s Symptom) bool { return s.Check.Name != f[0].Check.Name })
+
+	// A store that changes values or keys also seems to lose writes, but no loss explains a value that nobody wrote.
+	if invented := ofFirstCheck.OfKind(linearizability.NeverWritten); len(invented) > 0 {
+		return invented[0]
+	}
+	if named := f.Like(identity); len(named) > 0 && named[0].Diagnosed().Loses() {
+		return named[0]
+	}
+	return ofFirstCheck[0]
+}
+
 // CutAt returns the time after which a run with these faults is not needed to show the first symptom, or zero if that is not known. It
 // includes the other symptoms that appear before a further fault begins.
 func (f Failure) CutAt(faults []fault.Record) (at time.Duration) {

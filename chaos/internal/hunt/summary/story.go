@@ -43,7 +43,9 @@ func (f *Finding) Subject() string {
 	}
 
 	parts := []string{what}
-	if f.faultsProven() || f.isCrowded() || slices.Contains(f.Faults, string(fault.AtStep)) {
+	// Shrinking may have kept a fault for a later symptom, or because the symptom has another name without it.
+	eventsLackFaults := f.Diagnosis.BeforeFaults && len(f.Faults) > 0
+	if !eventsLackFaults && (f.faultsProven() || f.isCrowded() || slices.Contains(f.Faults, string(fault.AtStep))) {
 		parts = append(parts, f.faultsText())
 	}
 

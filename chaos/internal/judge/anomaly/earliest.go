@@ -27,7 +27,7 @@ func Earliest(ctx context.Context, run Run, report linearizability.Report) (firs
 	for earlier := range t.violationsBefore(ctx, failed, first.At) {
 		first = earlier[0]
 	}
-	return first, true
+	return t.Clearest(first), true
 }
 
 // findEarliest moves each named symptom to its earliest violation.
@@ -75,10 +75,7 @@ func (s *separation) backdate(v Violation) {
 		return
 	}
 
-	v.Symptom = MissedWrite
-	if i := slices.IndexFunc(signatures, func(sign signature) bool { return sign.shows(s.Trace, m) }); i >= 0 {
-		v.Symptom = signatures[i].symptom
-	}
+	v.Symptom = s.symptomOf(m)
 
 	// In a run with stale reads, a read that misses a write before any fault is one of them.
 	hasStaleReads := slices.ContainsFunc(s.named, func(named Violation) bool { return named.Symptom.Class() == StaleRead })

@@ -173,10 +173,11 @@ func (t *Trace) readAtLeader(m loss.Miss) bool {
 	return cameBack && ownWrite && t.LedThroughout(m.Wrong) && !t.Outdated(m.Wrong) && !t.contested(m.Wrong)
 }
 
-// readAtFollower reports whether a follower missed a write, and showed it later.
+// readAtFollower reports whether a read at a follower missed a write that a later read there showed. Another node may have served both:
+// see OnlyFollowersAreStale.
 func (t *Trace) readAtFollower(m loss.Miss) bool {
 	back, cameBack := t.Comeback(m)
-	follows := t.StatusBefore(m.Wrong).Role == "follower" && t.StatusAfter(m.Wrong).Role == "follower"
+	follows := t.StatusBefore(m.Wrong).Role == followerRole && t.StatusAfter(m.Wrong).Role == followerRole
 	leaderIsSound := !t.Outdated(m.Wrong) && !t.contested(m.Wrong) && !t.precedesWrites(m.Wrong)
 
 	return cameBack && t.Server(back) == t.Server(m.Wrong) && follows && leaderIsSound

@@ -40,6 +40,16 @@ var signatures = []signature{
 	{StaleRead, (*Trace).readAlone, func(*Trace, operation) bool { return false }},
 }
 
+// symptomOf returns that of the first signature that fits a miss.
+func (t *Trace) symptomOf(m loss.Miss) Symptom {
+	for _, sign := range signatures {
+		if sign.shows(t, m) {
+			return sign.symptom
+		}
+	}
+	return MissedWrite
+}
+
 // Separate returns a violation for each symptom in a history of registers whose check has this report. It returns nothing if no node has
 // reported that it leads.
 //
@@ -69,7 +79,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	s.findDeposedWrite(ctx)
 	s.findEarliest(ctx, t.violationsOf(report))
 	s.findConflict(ctx, t.violationsOf(report))
-	return s.result()
+	return t.clearestOfEach(s.result())
 }
 
 // findDeposedWrite looks for a write that a deposed leader acknowledged and lost, even though the history is linearizable. The client
@@ -138,7 +148,7 @@ func (t *Trace) violationsOf(report linearizability.Report) (all []Violation) {
 		for _, id := range v.Operations {
 			v.At = max(v.At, end(t.ByID[id]))
 		}
-		all = append(all, t.BlameStaleRead(v))
+		all = append(all, t.blameOlderIndex(t.BlameStaleRead(v)))
 	}
 
 	slices.SortStableFunc(all, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
@@ -202,10 +212,9 @@ type keyValue struct{ key, value string }
 func firstWriteCalls(ops []operation) map[keyValue]time.Duration {
 	offered := map[keyValue]time.Duration{}
 	for _, op := range ops {
-		mayWrite := loss.Wrote(op) || !isRead(op) && !succeeded(op) && op.Outcome != linearizability.Failed
 		value := keyValue{op.Key, op.Value}
 		since, known := offered[value]
-		if mayWrite && (!known || op.Call < since) {
+		if mayHaveWritten(op) && (!known || op.Call < since) {
 			offered[value] = op.Call
 		}
 	}

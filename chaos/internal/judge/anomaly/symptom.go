@@ -16,7 +16,8 @@
 //   - A miss is a reply that doesn't reflect an acknowledged write. Either the read was stale, or the write is lost.
 //   - A signature is the test that recognizes one symptom in a miss.
 //   - To set a reply aside is to treat its outcome as unknown, so that the next linearizability check finds a different violation.
-//   - The server of an operation is the node that answered it, and a sample is one polled status of a node.
+//   - The server of an operation is the node that was asked, unless the client has named another one. It may have passed the request on.
+//   - A sample is one polled status of a node.
 //   - A reign is one leader's time in office under a plan of package chain.
 //
 // Start with [Separate]. A [Trace] answers its questions about leaders and faults, and package diagnosis tells its story from the same one.

@@ -16,7 +16,10 @@ import (
 
 // This file answers who was the leader when, and what a node reported around an operation.
 
-const leaderRole = "leader"
+const (
+	leaderRole   = "leader"
+	followerRole = "follower"
+)
 
 // Trace is a run with indexes for looking up who was the leader at any time, and what the faults did to each node.
 type Trace struct {
@@ -29,6 +32,7 @@ type Trace struct {
 	asked     map[string]bool // the nodes to which clients have sent operations
 
 	firstWrites map[uint64]operation // of each term; nil until precedesWrites needs them
+	reads       []readAfterWrite     // nil until readsAfterWrites is called
 }
 
 // NewTrace indexes a run. Its Operations are settled, and its Samples include the leaders that only a plan has seen.

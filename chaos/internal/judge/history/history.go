@@ -64,8 +64,9 @@ type evidence struct {
 func (e *evidence) run(ctx context.Context, rec *record.Record, checker workload.Checker) check.Report {
 	ops := rec.History.Operations
 	checked := checker.Check(judging.WithHeader(ctx, rec.History.Header), ops)
-	moments := timed(rec, momentsOf(ctx, rec, checker.Name, checked))
-	f := withExample(rec, moments, checked)
+	found := anomalies(ctx, rec, checked)
+	moments := timed(rec, momentsOf(checker.Name, checked, found))
+	f := withExample(rec, found, checked)
 	e.all.Found(ops, checker.Name, f)
 
 	if f.Report != nil {

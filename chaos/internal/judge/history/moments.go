@@ -17,7 +17,7 @@ import (
 // This file classifies the violations of a failed checker, and picks the one that all output shows.
 
 // momentsOf returns each violation of a checker with its kind and its guilty operations.
-func momentsOf(ctx context.Context, rec *record.Record, name string, f linearizability.Finding) (all []verdict.Moment) {
+func momentsOf(name string, f linearizability.Finding, found []anomaly.Violation) (all []verdict.Moment) {
 	evidence, _ := f.Evidence.(judging.Result)
 	switch {
 	case f.Verdict != verdict.Fail:
@@ -27,7 +27,7 @@ func momentsOf(ctx context.Context, rec *record.Record, name string, f lineariza
 				all = append(all, verdict.Moment{Check: name, Key: k.Key, Explanation: *k.Explanation})
 			}
 		}
-		for _, v := range anomalies(ctx, rec, *f.Report) {
+		for _, v := range found {
 			all = append(all, verdict.Moment{Check: name, Kind: string(v.Symptom), Key: v.Key, Explanation: v.Explanation})
 		}
 	case len(evidence.Firsts) > 0:
@@ -56,54 +56,51 @@ func timed(rec *record.Record, moments []verdict.Moment) (all []verdict.Moment) 
 }
 
 // anomalies returns the symptoms of a failed history of registers. If the run does not tell them apart, it returns the first violation.
-func anomalies(ctx context.Context, rec *record.Record, report linearizability.Report) []anomaly.Violation {
-	run := anomaly.Run{Operations: rec.History.Operations, Samples: rec.Samples, Timeline: rec.Timeline()}
-	named := anomaly.Separate(ctx, run, report)
+func anomalies(ctx context.Context, rec *record.Record, f linearizability.Finding) []anomaly.Violation {
+	if f.Verdict != verdict.Fail || f.Report == nil {
+		return nil
+	}
+
+	run := observed(rec)
+	named := anomaly.Separate(ctx, run, *f.Report)
 	if len(named) > 0 {
 		return named
 	}
 
-	first, found := anomaly.Earliest(ctx, run, report)
+	first, found := anomaly.Earliest(ctx, run, *f.Report)
 	if !found {
 		return nil
 	}
 	return []anomaly.Violation{first}
 }
 
-// examples returns the moments that may stand for a failed history of registers: its lost writes if it has any, and otherwise the
-// violations that package anomaly has found.
-func examples(rec *record.Record, all []verdict.Moment, report linearizability.Report) []verdict.Moment {
-	named := sets.Filter(all, func(m verdict.Moment) bool { return m.Kind != "" })
-	losses := sets.Filter(named, func(m verdict.Moment) bool { return anomaly.Symptom(m.Kind).Loses() })
-
-	switch {
-	case len(losses) > 0:
-		return losses
-	case len(named) > 0:
-		return named
-	}
-
-	lost := loss.MissedWrites(report, rec.History.Operations).Lost
-	if len(lost) == 0 {
-		return all
-	}
-	return sets.Filter(all, func(m verdict.Moment) bool {
-		return slices.Contains(lost, m.Key) && slices.ContainsFunc(report.Keys, func(k linearizability.KeyReport) bool {
-			return k.Key == m.Key && k.Explanation != nil && k.Explanation.Sentence == m.Sentence
-		})
-	})
+func observed(rec *record.Record) anomaly.Run {
+	return anomaly.Run{Operations: rec.History.Operations, Samples: rec.Samples, Timeline: rec.Timeline()}
 }
 
-// withExample chooses the one violation of registers that all output shows: the earliest of the examples.
-func withExample(rec *record.Record, moments []verdict.Moment, f linearizability.Finding) linearizability.Finding {
-	if f.Verdict != verdict.Fail || f.Report == nil {
+// exampleOf returns the violation that stands for a failed history of registers: its first lost write if it has any, and otherwise the
+// first of the anomalies.
+func exampleOf(rec *record.Record, found []anomaly.Violation, report linearizability.Report) anomaly.Violation {
+	byTime := func(a, b anomaly.Violation) int { return cmp.Compare(a.At, b.At) }
+
+	losses := sets.Filter(found, func(v anomaly.Violation) bool { return v.Symptom.Loses() })
+	if len(losses) > 0 {
+		return slices.MinFunc(losses, byTime)
+	}
+
+	lostKeys := loss.MissedWrites(report, rec.History.Operations).Lost
+	if lost, isLost := anomaly.NewTrace(observed(rec)).LostInTheEnd(lostKeys); isLost {
+		return lost
+	}
+	return slices.MinFunc(found, byTime)
+}
+
+// withExample chooses the one violation of registers that all output shows.
+func withExample(rec *record.Record, found []anomaly.Violation, f linearizability.Finding) linearizability.Finding {
+	if len(found) == 0 {
 		return f
 	}
-	examples := examples(rec, moments, *f.Report)
-	if len(examples) == 0 {
-		return f
-	}
-	example := slices.MinFunc(examples, func(a, b verdict.Moment) int { return cmp.Compare(a.At, b.At) })
+	example := exampleOf(rec, found, *f.Report)
 
 	report := *f.Report
 	report.Keys = slices.Clone(report.Keys)

@@ -76,15 +76,20 @@ func ServerErrors(rec *record.Record) check.Report {
 		return fmt.Sprintf("%s replied to the %s of key %s (operation #%d) with the error %s", rec.AnsweredBy(op), op.Kind, op.Key, op.ID, op.Error)
 	}
 	kinds := map[string]string{}
+	ids := map[string]int64{}
 	for _, op := range bugs {
 		if kind := logs.KindOf(op.Error); kind != "" && kinds[kind] == "" && len(kinds) < logs.KindsMax {
 			kinds[kind] = describe(op)
+			ids[humanize.Printable(kind)] = op.ID
 		}
 	}
 
 	c = c.Fails(describe(bugs[0]))
 	c.Moments = timed(rec, []verdict.Moment{{Check: checklist.ServerErrors, Key: bugs[0].Key, Sentence: c.Reason, Operations: []int64{bugs[0].ID}}})
-	c.Attach = func(r *verdict.Result) { r.ServerErrors = kinds }
+	c.Attach = func(r *verdict.Result) {
+		r.ServerErrors = kinds
+		r.ServerErrorIDs = ids
+	}
 	if len(bugs) > 1 {
 		c.Reason += fmt.Sprintf(" (and %s more)", humanize.Thousands(len(bugs)-1))
 	}

@@ -17,21 +17,22 @@ import (
 // Result is a judged run. Its method Violations says what has failed. The run directory contains it as run.json (the Summary) and check.json (the other fields).
 type Result struct {
 	record.Summary
-	Dir          string // path of the run directory
-	Checks       []Check
-	Observed     monitoring.Observed
-	LeaderHidden bool // true if the system does not report its leader
-	Linearizable linearizability.Report
-	LogOrder     linearizability.LogOrderReport
-	Missed       loss.Missed       // what became of the acknowledged writes that reads have missed
-	Evidence     judging.Result    // of the checkers of the history; check.json contains only its violations
-	Cause        *judging.Cause    // the anomaly of transactions that broke the isolation level
-	Violated     map[string]string // see Assertions.Violations
-	Bugs         []Bug             // in the logs, without an excuse
-	ServerErrors map[string]string // the first reply with each kind of internal error
-	Moments      []Moment          // the earliest first
-	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
-	Undrawn      int               // number of failing keys without a drawing
+	Dir            string // path of the run directory
+	Checks         []Check
+	Observed       monitoring.Observed
+	LeaderHidden   bool // true if the system does not report its leader
+	Linearizable   linearizability.Report
+	LogOrder       linearizability.LogOrderReport
+	Missed         loss.Missed       // what became of the acknowledged writes that reads have missed
+	Evidence       judging.Result    // of the checkers of the history; check.json contains only its violations
+	Cause          *judging.Cause    // the anomaly of transactions that broke the isolation level
+	Violated       map[string]string // see Assertions.Violations
+	Bugs           []Bug             // in the logs, without an excuse
+	ServerErrors   map[string]string // the first reply with each kind of internal error
+	ServerErrorIDs map[string]int64  // the operation with that reply, by the Kind of its Violation
+	Moments        []Moment          // the earliest first
+	Drawings       []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
+	Undrawn        int               // number of failing keys without a drawing
 
 	// FirstWrite is the longest time from a possible majority to the first write. Unlike an outage, it leaves out the time for which the lab
 	// or a slow container engine has kept the majority away. It is zero unless the run had a fault outside of a plan.
@@ -67,6 +68,7 @@ type checks struct {
 	Violated   map[string]string                  `json:"violated_assertions,omitempty"`
 	Bugs       []Bug                              `json:"bugs,omitempty"`
 	Errors     map[string]string                  `json:"server_errors,omitempty"`
+	ErrorIDs   map[string]int64                   `json:"server_error_operations,omitempty"`
 	Moments    []Moment                           `json:"moments,omitempty"`
 	Exits      []logs.Exit                        `json:"exits,omitempty"`
 	Exceptions []logs.Exception                   `json:"exceptions,omitempty"`
@@ -78,8 +80,8 @@ type checks struct {
 func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(r.Summary.Write(dir),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
-			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments,
-			r.Exits, r.Exceptions, r.Stalls, r.LoggedErrors}))
+			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.ServerErrorIDs,
+			r.Moments, r.Exits, r.Exceptions, r.Stalls, r.LoggedErrors}))
 }
 
 // ReadResult reads the result of a finished run. Every error is a FileError. If only check.json cannot be read, the Summary is complete.
@@ -110,6 +112,7 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Violated = c.Violated
 	r.Bugs = c.Bugs
 	r.ServerErrors = c.Errors
+	r.ServerErrorIDs = c.ErrorIDs
 	r.Moments = c.Moments
 	r.Stalls = c.Stalls
 	r.Exits = c.Exits

@@ -2,11 +2,10 @@ package report
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
@@ -15,6 +14,7 @@ import (
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 	"raftlab/linearizability/loss"
 )
@@ -37,7 +37,7 @@ func (r Run) toldFor(v verdict.Violation) verdict.Violation {
 	lacksReport := v.Check.Name == verdict.PanicsCheck && v.Moment.Line == "" && first.Line == ""
 	for _, other := range r.Violations() {
 		sharesPositions := v.Check.Name == checklist.LogOrder && other.Check.Name == string(monitoring.OneLeaderPerTerm) && other.Moment.At > 0
-		if sharesPositions || r.precedesFaults(other, v) || lacksReport && other.Moment.Line != "" {
+		if sharesPositions || lacksReport && other.Moment.Line != "" {
 			return other
 		}
 	}
@@ -53,25 +53,23 @@ func (r Run) toldFor(v verdict.Violation) verdict.Violation {
 	return v
 }
 
-// precedesFaults reports whether a reply contradicted the log before any fault, and so before the lost write that v seems to be. The
-// replies alone can fit another order for a long time, and faults that came meanwhile have no part in the bug.
-func (r Run) precedesFaults(other, v verdict.Violation) bool {
-	m := other.Moment
-	contradictsLog := m.Check == checklist.LogOrder && m.Pattern == linearizability.Pattern(linearizability.ReplayEqual)
-	isEarlier := v.Check.Name == verdict.LinearizableCheck && 0 < m.At && m.At < v.Moment.At
-	return contradictsLog && isEarlier && len(r.faultsDuring(0, m.At)) == 0
+// contradictionBeforeFaults returns a reply that contradicted the log before any fault, and before the wrong reply of a history. The replies
+// alone can fit another order for a long time, and faults that came meanwhile have no part in the bug.
+func (r Run) contradictionBeforeFaults(wrong verdict.Moment) (verdict.Violation, bool) {
+	return sets.Find(r.Violations(), func(other verdict.Violation) bool {
+		m := other.Moment
+		contradictsLog := m.Check == checklist.LogOrder && m.Pattern == linearizability.Pattern(linearizability.ReplayEqual)
+		return contradictsLog && 0 < m.At && m.At < wrong.At && len(r.faultsDuring(0, m.At)) == 0
+	})
 }
 
-// momentOfError returns the reply that the reason of one kind of server error names. The check has a moment only for its first error.
+// momentOfError returns the first reply with one kind of server error. The check has a moment only for its first error.
 func (r Run) momentOfError(v verdict.Violation) verdict.Moment {
 	m := v.Moment
-	for _, op := range r.History.Operations {
-		if op.Bug && strings.Contains(v.Reason, fmt.Sprintf("(operation #%d)", op.ID)) {
-			m.At = max(op.Call, op.Return)
-			m.Operations = []int64{op.ID}
-			m.Sentence = strings.TrimPrefix(v.Reason, v.Check.Name+": ")
-			break
-		}
+	if op, found := r.operation(r.ServerErrorIDs[v.Kind]); found {
+		m.At = max(op.Call, op.Return)
+		m.Operations = []int64{op.ID}
+		m.Sentence = strings.TrimPrefix(v.Reason, v.Check.Name+": ")
 	}
 	return m
 }
@@ -146,29 +144,36 @@ func (r Run) exitOf(v verdict.Violation) *logs.Exit {
 	return nil
 }
 
-// wrongReply returns the moment of a violation of the check "linearizable". Unless package diagnosis has told it apart, that is the one of
-// the first failing key, or of the first with a lost write.
+// wrongReply returns the moment that shows a violation of the check "linearizable" most clearly. The headline, the drawing, the events and
+// the cause all come from it.
 func (r Run) wrongReply(v verdict.Violation) verdict.Moment {
-	if v.Moment.Kind != "" {
-		return v.Moment
+	trace := anomaly.NewTrace(r.diagnosed().Observed())
+	shown := anomaly.Violation{Symptom: anomaly.Symptom(v.Moment.Kind), At: v.Moment.At, Key: v.Moment.Key, Explanation: v.Moment.Explanation}
+	if shown.Symptom == "" {
+		shown = r.example(trace, v.Diagnosed())
 	}
 
-	failing := r.Linearizable.Failing()
-	first := failing[0]
-	lost := loss.MissedWrites(r.Linearizable, r.History.Operations).Lost
-	for _, k := range slices.Backward(failing) {
-		if v.Diagnosed().Loses() && slices.Contains(lost, k.Key) {
-			first = k
+	shown = trace.Clearest(shown)
+	return verdict.Moment{Check: verdict.LinearizableCheck, Kind: string(shown.Symptom), At: shown.At, Key: shown.Key, Explanation: shown.Explanation}
+}
+
+// example returns the violation for a symptom without a moment of its own. It has a symptom only if its own operations show that.
+func (r Run) example(trace *anomaly.Trace, symptom anomaly.Symptom) anomaly.Violation {
+	if symptom.Loses() {
+		lost, found := trace.LostInTheEnd(loss.MissedWrites(r.Linearizable, r.History.Operations).Lost)
+		if found {
+			return lost
 		}
 	}
 
-	m := verdict.Moment{Check: verdict.LinearizableCheck, Kind: v.Kind, Key: first.Key}
-	m.Sentence = first.Message
+	first := r.Linearizable.Failing()[0]
+	v := anomaly.Violation{Key: first.Key}
+	v.Sentence = first.Message
 	if first.Explanation != nil {
-		m.Explanation = *first.Explanation
+		v.Explanation = *first.Explanation
 	}
-	for _, op := range r.shown(m.Explanation) {
-		m.At = max(m.At, op.Call, op.Return)
+	for _, op := range r.shown(v.Explanation) {
+		v.At = max(v.At, op.Call, op.Return)
 	}
-	return m
+	return trace.BlameStaleRead(v)
 }

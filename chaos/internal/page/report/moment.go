@@ -30,10 +30,14 @@ func (r Run) StoryOf(v verdict.Violation) Story {
 	switch {
 	case v.Check.Name == verdict.LinearizableCheck && len(r.Linearizable.Failing()) > 0:
 		v.Moment = r.wrongReply(v)
+		if earlier, found := r.contradictionBeforeFaults(v.Moment); found {
+			return r.StoryOf(earlier)
+		}
+		v.Kind = v.Moment.Kind
 		s = r.violation(v)
 	case i < 0:
 		return Story{Headline: "The run found a violation, but its details are missing.", Lead: sentenced(r.Reason)}
-	case isLaterKind:
+	case isLaterKind, v.Check.Name == checklist.LogOrder && v.Moment.At > 0: // the reason of the check may be about another violation
 		s = Story{Headline: momentHeadline(v.Moment), Lead: sentenced(v.Moment.Sentence), Facts: r.contradiction(v.Moment.Explanation)}
 	default:
 		s = r.failed(r.Checks[i])

@@ -46,7 +46,8 @@ func TestThePageAboutASecondKindOfErrorIsNotAboutTheFirst(t *testing.T) {
 	r.Checks = []verdict.Check{{Name: verdict.ServerErrorsCheck, Verdict: verdict.Fail, Reason: "the error quokka"}}
 	r.Moments = []verdict.Moment{{Check: verdict.ServerErrorsCheck, At: second, Sentence: "the error quokka"}}
 	r.History.Operations = []linearizability.Operation{{ID: 7, Node: "n1", Call: 2 * second, Return: 3 * second, Bug: true}}
-	r.ServerErrors = map[string]string{"quokka": "the error quokka", "wombat": "a get (operation #7) with the error wombat"}
+	r.ServerErrors = map[string]string{"quokka": "the error quokka", "wombat": "a get with the error wombat"}
+	r.ServerErrorIDs = map[string]int64{"wombat": 7}
 
 	s := r.About(r.Violations()[2]).Story()
 	told := s.Lead + strings.Join(s.Diagnosis.StoryLines(), "\n")

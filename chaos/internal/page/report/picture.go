@@ -88,7 +88,7 @@ func (r Run) outcome(result judge.Result) string {
 		return "The test is inconclusive, so the verdict is unknown."
 	}
 	for _, k := range result.Keys {
-		if e := k.Explanation; result.Verdict == verdict.Fail && e != nil && checklist.Headlines[e.Pattern] != "" {
+		if e := k.Explanation; result.Verdict == verdict.Fail && e != nil && (checklist.Headlines[e.Pattern] != "" || r.appendHeadline(*e) != "") {
 			return r.headline(*e)
 		}
 	}

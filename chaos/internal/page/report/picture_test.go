@@ -72,3 +72,18 @@ func TestAnyHistoryIsDrawnAndItsTextStaysText(t *testing.T) {
 		}
 	}
 }
+
+func TestALostOrDoubledAppendIsNamedInTheHeadline(t *testing.T) {
+	var r Run
+	r.History.Operations = []linearizability.Operation{{ID: 1, Kind: "append", Value: "x"}, {ID: 2, Kind: linearizability.Get}}
+
+	for pattern, want := range map[linearizability.Pattern]string{
+		linearizability.LostWrite: "An append was lost or stayed invisible.",
+		"duplicate-element":       "An append took effect twice.",
+	} {
+		failed := linearizability.KeyReport{Explanation: &linearizability.Explanation{Pattern: pattern, Operations: []int64{2, 1}}}
+		if got := r.outcome(judge.Result{Verdict: linearizability.Fail, Keys: []linearizability.KeyReport{failed}}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

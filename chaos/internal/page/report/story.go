@@ -52,11 +52,46 @@ func BlamesFailure(r linearizability.Report) bool {
 
 const lostWrite = "An acknowledged write was lost."
 
+// swapHeadlines replace those that speak of a read, if the wrong reply is a successful compare-and-set.
+var swapHeadlines = map[linearizability.Pattern]string{
+	linearizability.NeverWritten:     "A compare-and-set succeeded although its expected value was never written.",
+	linearizability.FutureRead:       "A compare-and-set succeeded before its expected value was written.",
+	linearizability.StaleRead:        "A compare-and-set succeeded although the key had another value.",
+	linearizability.LostWrite:        "A compare-and-set succeeded although the key had another value.",
+	linearizability.ResurrectedWrite: "A compare-and-set succeeded although the key had no value.",
+}
+
+// appendHeadlines are those of a read that contradicts an append.
+var appendHeadlines = map[linearizability.Pattern]string{
+	linearizability.LostWrite: "An append was lost or stayed invisible.",
+	"duplicate-element":       "An append took effect twice.",
+	"wrong-order":             "Appends took effect in the wrong order.",
+}
+
+// appendHeadline returns nothing unless the explanation is about an append.
+func (r Run) appendHeadline(e linearizability.Explanation) string {
+	if ops := r.shown(e); len(ops) < 2 || ops[1].Kind != "append" {
+		return ""
+	}
+	return appendHeadlines[e.Pattern]
+}
+
+// headline says what the operations of an explanation show by themselves.
 func (r Run) headline(e linearizability.Explanation) string {
+	if headline := r.appendHeadline(e); headline != "" {
+		return headline
+	}
+
 	ops := r.shown(e)
 	if e.Pattern == linearizability.PhantomFailure && len(ops) == 3 && r.allStopped(ops[2].Call, ops[0].Return) {
 		// A restart that loses data explains the missing value better than the failed delete ops[1] does.
 		e.Pattern, ops = linearizability.LostWrite, []linearizability.Operation{ops[0], ops[2]}
+	}
+	if len(ops) > 0 && ops[0].Kind == linearizability.CAS && ops[0].Swapped && swapHeadlines[e.Pattern] != "" {
+		return swapHeadlines[e.Pattern]
+	}
+	if e.Pattern == linearizability.ResurrectedWrite && len(ops) > 1 && ops[1].Kind == linearizability.Get { // no delete is known
+		return "A value disappeared and came back."
 	}
 	if e.Pattern == linearizability.LostWrite && len(ops) > 1 { // ops[1] is the write
 		switch {
@@ -123,6 +158,7 @@ func (r Run) Story() Story {
 		switch {
 		case c.Verdict == verdict.Nothing:
 			unchecked = append(unchecked, "“"+c.Name+"”")
+		case r.Verdict == verdict.Fail && r.Decided != nil && c.Name == checklist.Coverage: // the lab has skipped the rest on purpose
 		case c.Verdict != verdict.Pass && c.Reason != "" && c.Name != explained:
 			s.Facts = append(s.Facts, r.otherCheck(c))
 		}
@@ -168,7 +204,7 @@ func (r Run) violation(v verdict.Violation) Story {
 	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.contradiction(m.Explanation)}
 
 	loses := func(v verdict.Violation) bool { return v.Diagnosed().Loses() }
-	if loses(v) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
+	if loses(v) {
 		s.Headline = lostWrite
 	}
 	hasClientProgram := !slices.ContainsFunc(r.History.Operations, func(op linearizability.Operation) bool { return op.Exchange != nil })

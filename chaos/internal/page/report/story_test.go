@@ -214,3 +214,33 @@ func TestEachVerdictIsExplained(t *testing.T) {
 		})
 	}
 }
+
+func TestAWrongSwapIsNotCalledARead(t *testing.T) {
+	m := newMaker()
+	for i, op := range []linearizability.Operation{
+		{Kind: linearizability.Put, Value: "v1"},
+		{Kind: linearizability.Delete},
+		{Kind: linearizability.CAS, Expect: "v1", Value: "v2", Swapped: true},
+	} {
+		op.Process, op.Client, op.Node, op.Key, op.Call = i, i, "n1", "kx", time.Duration(i+1)*second
+		op.Return = op.Call + ms
+		m.add(op)
+	}
+
+	if got, want := m.run(t).Story().Headline, "A compare-and-set succeeded although the key had no value."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAFaultThatTheLabSkippedAfterTheFailureIsNotListed(t *testing.T) {
+	for _, decided := range []*record.Decision{nil, {At: second, Check: verdict.LinearizableCheck}} {
+		r := violating(t)
+		r.Decided = decided
+		r.Checks = append(r.Checks, verdict.Check{Name: "coverage", Verdict: verdict.Unknown, Reason: "fault #3 was never injected"})
+
+		isListed := slices.ContainsFunc(r.Story().Facts, func(f Fact) bool { return f.Label == "coverage" })
+		if isListed != (decided == nil) {
+			t.Errorf("with the decision %v, got %+v", decided, r.Story().Facts)
+		}
+	}
+}

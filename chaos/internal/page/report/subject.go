@@ -68,6 +68,10 @@ func (r Run) withSubjectFirst(failing []linearizability.KeyReport) []linearizabi
 
 // drawsSubject reports whether the first drawing of a key belongs to the top of the page. The checker of the history is the first check.
 func (r Run) drawsSubject() bool {
+	if all := r.violations(); len(all) > 0 && all[0].Check.Name == verdict.LinearizableCheck && len(r.Linearizable.Failing()) > 0 {
+		_, isReplaced := r.contradictionBeforeFaults(r.wrongReply(all[0]))
+		return !isReplaced
+	}
 	if r.subject == nil {
 		return true
 	}

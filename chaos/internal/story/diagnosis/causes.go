@@ -67,9 +67,10 @@ var rules = []rule{
 		"it replied after a majority had moved on to a later term"},
 	{of(anomaly.NewLeaderRead), hadWrite, otherDamage | readWhileCut, earlyRead,
 		"the leader had the write, but missed it before its term's first write"},
-	{of(anomaly.FollowerRead), 0, otherDamage, followerRead, "a follower missed the write, but returned it later in the same term"},
-	{of(anomaly.LeaderRead), hadWrite, otherDamage, ackBeforeApply, "the leader missed its own write, but returned it later in the same term"},
-	{of("", anomaly.MissedWrite), missedOwnWrite, 0, ackBeforeApply, "before any fault, a node missed a write that it had itself acknowledged"},
+	{of(anomaly.FollowerRead), servedByFollower, otherDamage, followerRead, "many reads at followers were stale, but none at the current leader"},
+	{of(anomaly.LeaderRead), hadWrite | appliedLate, otherDamage, ackBeforeApply, "the leader missed its own write, but returned it later in the same term"},
+	{of("", anomaly.MissedWrite), missedOwnWrite | appliedLate, 0, ackBeforeApply,
+		"before any fault, a node missed its own write, but returned it later"},
 
 	{losses, ackedAlone, anomaly.ChangedMembers | sharedTerm, ackBeforeCommit, "the leader was isolated from the request until the acknowledgement"},
 	{losses, unsentCommit, 0, wrongMatchIndex, "a leader sent a commit index beyond any entry that had reached a follower"},

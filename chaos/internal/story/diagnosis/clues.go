@@ -23,6 +23,8 @@ const (
 	stateWentBack                                             // the applied index of a node fell without a restart
 	hadWrite                                                  // see trace.hadWrite
 	missedOwnWrite                                            // see trace.missesOwnWrite
+	appliedLate                                               // see trace.appliesLate
+	servedByFollower                                          // see incident.followerServed
 	readsExpired                                              // the deposed leader later refused reads, although it still took itself for the leader
 	readWhileCut                                              // the node with the wrong reply was cut off, so it has asked no new leader
 	refusedWhenDeposed                                        // the node that refused a write had led at the call, in a term that was over at the reply
@@ -74,6 +76,7 @@ func (c *incident) clues() anomaly.Clue {
 	if m := c.missed; m != nil {
 		all |= readsExpired.Given(c.refusedReadsAfter(m.Wrong)) | ackedAlone.Given(c.acknowledgedAlone(m.Write))
 		all |= missedOwnWrite.Given(c.missesOwnWrite(*m)) | hadWrite.Given(c.HadWrite(*m))
+		all |= appliedLate.Given(c.appliesLate(*m)) | servedByFollower.Given(c.followerServed)
 		all |= readWhileCut.Given(c.cutThroughout(m.Wrong)) | outlastedTerm.Given(c.outlastedTerm(m.Wrong))
 	}
 	if c.duplicate != nil {
@@ -99,12 +102,14 @@ func (c *incident) cluesOfDuplicate(write operation) anomaly.Clue {
 }
 
 // outlastedTerm reports whether a read at a deposed leader may have gone through the log: it ended only when the node could have learned of
-// its successor. That is ruled out for a store that answers reads while it is cut off. A paused node may always have learned of it, but
-// its local state has no value of a later term.
+// its successor. That is ruled out for a store whose leader answers reads while it is cut off; a follower may only have redirected them.
+// A paused node may always have learned of it, but its local state has no value of a later term.
 func (t *trace) outlastedTerm(read operation) bool {
 	term := t.StatusBefore(read).Term
 	healed := t.IsolatedUntil(read)
-	isLocalRead := func(op operation) bool { return isRead(op) && succeeded(op) && op.Return < t.IsolatedUntil(op) }
+	isLocalRead := func(op operation) bool {
+		return isRead(op) && succeeded(op) && op.Return < t.IsolatedUntil(op) && (op.ID == read.ID || t.CalledLeader(op))
+	}
 
 	switch {
 	case slices.ContainsFunc(t.Operations, isLocalRead):

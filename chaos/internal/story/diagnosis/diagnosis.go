@@ -87,6 +87,8 @@ type Diagnosis struct {
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
 	Hints  []string         `json:"hints,omitempty"`
 
+	BeforeFaults bool `json:"before_faults,omitempty"` // the events show the violation before any fault took effect
+
 	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
 }
 
@@ -162,6 +164,7 @@ func Explain(run Run, v Violation) Diagnosis {
 
 	c.beginAtFirstWrong()
 	d.Story = c.story()
+	d.BeforeFaults = c.precedesFaults()
 	places := c.codeLines(c.victims())
 	if len(places) == 0 {
 		places = texts(decisive)

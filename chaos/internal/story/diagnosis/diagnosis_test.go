@@ -282,7 +282,7 @@ func TestNoCauseIsNamedWithoutCluesOrWithoutRaft(t *testing.T) {
 
 	for _, run := range []Run{other, calm, onlyNewLeader} {
 		d := explained(t, run)
-		if d.Title != "An acknowledged write was lost" || len(d.Causes) > 0 {
+		if !strings.HasPrefix(d.Title, "An acknowledged write was lost") || len(d.Causes) > 0 {
 			t.Errorf("%s: got %q with %v, want a loss without causes", run.System, d.Title, d.Causes)
 		}
 	}
@@ -339,7 +339,7 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 }
 
 func TestAnEarlyAcknowledgementIsNamedBehindRedirectsAndWithoutAStatus(t *testing.T) {
-	run := failover(put("n2", "b", 500), get("n3", "a", 600))
+	run := failover(put("n2", "b", 500), get("n3", "a", 600), get("n2", "b", 700))
 	run.Samples = nil
 	run.Timeline = record.Timeline{}
 	for i := range run.Operations {

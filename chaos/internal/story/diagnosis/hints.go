@@ -48,11 +48,18 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 	case c.Symptom == anomaly.DeposedRead && c.missed != nil && c.outlastedTerm(c.missed.Wrong):
 		hints = append(hints, "The read ended only when its node could have learned of the new leader. Candidates: a read in the log got "+
 			"the result of another entry at its index, a waiting read survived the end of its term, or a lease lasted too long.")
+	case c.Symptom == anomaly.FollowerRead && !c.followerServed:
+		hints = append(hints, "The read was sent to a follower, but the leader may have served it. Candidates: followers read their local "+
+			"state, or the leader's own reads are stale, for example because of a cache.")
+	case c.Symptom == anomaly.LeaderRead:
+		hints = append(hints, "The leader had the write, so its reads don't use its latest state. Candidates: a cache, an old copy of the "+
+			"state, or an acknowledgement before the write is applied.")
 	case len(c.Reports) == 0 && c.missed != nil && !c.Symptom.Loses() && c.followsElection(*c.missed):
 		hints = append(hints, "The read came right after an election. Candidates: the new leader serves reads before it knows what is "+
 			"committed, or it was elected without the write. A status with role and term would tell more.")
 	case c.Stall != nil && len(c.Reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
 		hints = append(hints, "A node has reported no status since it restarted. If it is just slow to start, raise --recovery.")
+	case c.Symptom == anomaly.RefusedWrite && c.isRefusedSwap():
 	case c.Symptom == anomaly.RefusedWrite && c.isDescribed():
 		hints = append(hints, "If the write can still take effect after such a reply, remove it from not-executed.")
 	case c.Symptom == anomaly.RefusedWrite:
@@ -61,13 +68,39 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 		hints = append(hints, "A leader rejected another write to this key. If that took effect, its outcome must be unknown.")
 	case c.missed != nil && len(c.Reports) == 0 && !c.Symptom.Loses():
 		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
+	case c.missed != nil && !c.FaultBegan(0, c.At) && c.isUndisturbed(c.missed.Write.Call, c.At):
+		hints = append(hints, "No fault or election came between the write and the wrong reply. "+candidatesWithoutFaults(c.missed.Wrong))
 	case !slices.Contains(damage, c.Symptom):
+	case c.missed != nil && c.acknowledgedUnapplied(c.missed.Write):
+		hints = append(hints, "The leader's applied index did not move during this write, so it acknowledged the write before applying it. "+
+			"Check that it waits for the commit.")
 	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
 		hints = append(hints, "Adding applied and hash to the status would show which replica diverges first, and when.")
 	case lacks(func(s harness.Status) bool { return s.LastIndex > 0 }):
 		hints = append(hints, "Adding commit and last_index to the status would show whether a log loses a committed entry.")
 	}
 	return hints
+}
+
+// candidatesWithoutFaults says where a healthy cluster can go wrong between a write and a later operation.
+func candidatesWithoutFaults(wrong operation) string {
+	if isRead(wrong) {
+		return "Candidates: the write is applied wrongly, late or not at all, or reads use a cache or an old copy of the state."
+	}
+	return "Candidates: the compare-and-set compares wrongly or outside the state machine, or the write was not applied."
+}
+
+// isRefusedSwap reports whether the refused write is a compare-and-set that found another value. No client can have misread that reply.
+func (c *incident) isRefusedSwap() bool {
+	write, isRefusal := c.RefusalOf(c.Violation.Violation)
+	return isRefusal && succeeded(write)
+}
+
+// acknowledgedUnapplied reports whether the leader had the same applied index before a write and after its acknowledgement.
+func (t *trace) acknowledgedUnapplied(write operation) bool {
+	before, after := t.reportsAround(t.Server(write), write.Call, write.Return)
+	isSampled := loss.Wrote(write) && t.LedThroughout(write) && before != nil && after != nil
+	return isSampled && before.Status.Applied > 0 && before.Status.Applied == after.Status.Applied
 }
 
 func (t *trace) followsElection(m loss.Miss) bool {

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/record/logs"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
 	"raftlab/linearizability/loss"
 )
 
@@ -38,6 +39,8 @@ type incident struct {
 	isDisturbed bool          // the lab has done something to one of these attempts
 	duplicate   *operation    // nil unless a write has taken effect twice
 
+	followerServed bool // the stale read was sent to a follower, and the run rules out that the leader has served it
+
 	missed *loss.Miss            // nil unless a reply has missed a write
 	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
 	rival  monitoring.Election   // the second leader of a term, if the story is about one
@@ -45,11 +48,8 @@ type incident struct {
 }
 
 func newIncident(t *trace, v Violation) *incident {
-	if v.Symptom == "" { // without a status, Separate has not looked at it
-		v.Violation = t.BlameStaleRead(v.Violation)
-	}
-
 	c := &incident{trace: t, Violation: v, places: map[Line]string{}}
+	c.followerServed = v.Symptom == anomaly.FollowerRead && t.OnlyFollowersAreStale()
 	m, isMiss := t.MissOf(v.Violation)
 	refused, isRefusal := t.RefusalOf(v.Violation)
 	repeated, indexes, isDuplicate := t.DuplicateOf(v.Violation)
@@ -167,20 +167,25 @@ func (c *incident) describeMiss(m loss.Miss) {
 	c.missed = &m
 	c.title = c.titleOfMiss(m)
 
-	c.proveOperation(m.Write, "")
-	if returned := c.WriteOf(m.Wrong); returned.ID != m.Wrong.ID && returned.Trail.Len() > 1 { // a retry may have written it again
-		c.proveOperation(returned, "")
+	c.proveOperation(m.Write, atIndex(m.Write))
+
+	// The write of the returned value matters if a retry may have written it again, or if only a read shows that the value was gone.
+	if returned := c.WriteOf(m.Wrong); returned.ID != m.Wrong.ID && (returned.Trail.Len() > 1 || isRead(m.Write)) {
+		c.proveOperation(returned, atIndex(returned))
 	}
 	if m.Proof.ID != m.Write.ID {
-		c.proveOperation(m.Proof, "")
+		c.proveOperation(m.Proof, atIndex(m.Proof))
 	}
-	c.proveOperation(m.Wrong, ": wrong reply")
+	c.proveOperation(m.Wrong, atIndex(m.Wrong)+": wrong reply")
+
 	c.quoteExchange("the wrong reply", m.Wrong)
-	c.quoteExchange("the missed write", m.Write)
+	if !isRead(m.Write) {
+		c.quoteExchange("the missed write", m.Write)
+	}
 
 	if back, cameBack := c.Comeback(m); cameBack && c.Symptom.Independent() {
 		violated := c.window.To
-		c.proveOperation(back, "")
+		c.proveOperation(back, atIndex(back))
 		c.window.To = violated // a fault in between has no part in it
 	}
 	if isDeposed := c.Symptom == anomaly.DeposedRead || c.Symptom == anomaly.DeposedWrite; isDeposed && len(c.Reports) > 0 {
@@ -196,9 +201,12 @@ func (c *incident) titleOfMiss(m loss.Miss) string {
 	case anomaly.DeposedWrite:
 		return "A deposed leader acknowledged a write that never took effect"
 	case anomaly.LeaderRead:
-		return "The leader acknowledged a write before its own reads showed it"
+		return "The leader served a stale read"
 	case anomaly.FollowerRead:
-		return "A follower served a stale read"
+		if c.followerServed {
+			return "A follower served a stale read"
+		}
+		return "A read returned stale data"
 	case anomaly.StaleRead:
 		return "A read returned stale data"
 	case anomaly.NewLeaderRead:
@@ -207,10 +215,7 @@ func (c *incident) titleOfMiss(m loss.Miss) string {
 		}
 		return "A read returned stale data right after an election"
 	case anomaly.LostWrite:
-		if loss.Wrote(m.Write) {
-			return "An acknowledged write was lost"
-		}
-		return "A write that a client had already read was lost"
+		return c.titleOfLoss(m)
 	}
 
 	laterLeader := c.StatusAfter(m.Wrong).Role == leaderRole && c.StatusAfter(m.Wrong).Term > c.StatusBefore(m.Proof).Term
@@ -218,7 +223,29 @@ func (c *incident) titleOfMiss(m loss.Miss) string {
 	case c.Symptom != anomaly.MissedWrite || !loss.Wrote(m.Write) || c.RefusalExplains(m):
 		return ""
 	case laterLeader:
-		return "A later leader missed an acknowledged write"
+		return "A later leader missed an acknowledged " + writeOrDelete(m.Write)
+	case !isRead(m.Wrong): // the headline of the pattern says what the compare-and-set did
+		return ""
 	}
-	return "An acknowledged write was not visible to a later operation"
+	return "An acknowledged " + writeOrDelete(m.Write) + " was not visible to a later read"
+}
+
+func (c *incident) titleOfLoss(m loss.Miss) string {
+	if !loss.Wrote(m.Write) {
+		return "A write that a client had already read was lost"
+	}
+
+	// If one leader has served every read since the write, its cache would hide the write just as well.
+	title := "An acknowledged " + writeOrDelete(m.Write) + " was lost"
+	if c.isUndisturbed(m.Write.Call, anomaly.Never) {
+		title += " or stayed invisible"
+	}
+	return title
+}
+
+func writeOrDelete(write operation) string {
+	if write.Kind == linearizability.Delete {
+		return "delete"
+	}
+	return "write"
 }

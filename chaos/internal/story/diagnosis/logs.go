@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/chaos/internal/observe/panics"
@@ -14,6 +15,9 @@ const (
 	rareLinesMax      = 8 // of a node that the violation names
 	bystanderLinesMax = 3
 )
+
+// forTheLab marks the lines in which raftd's test build reports to the lab, such as the first request of each route.
+const forTheLab = `"level":"INFO","msg":"lab: `
 
 // logLines returns the reason of a dead node, the exceptions, and the rarest lines of the story's time.
 func (c *incident) logLines() (lines []Line) {
@@ -85,7 +89,7 @@ func (c *incident) linesDuring(node string) (lines []rareLine) {
 	positions := map[string]int{}
 	for _, line := range c.Logs[node] {
 		outside := line.At != 0 && (line.At < c.window.From || line.At > c.window.To)
-		if outside || line.Text == "" {
+		if outside || line.Text == "" || strings.Contains(line.Text, forTheLab) {
 			continue
 		}
 

@@ -92,6 +92,9 @@ func (c *incident) follow(op operation) {
 func (c *incident) describeRefusal(write operation) {
 	wrong := c.ByID[c.Violation.Operations[0]]
 	c.title = "A rejected write took effect"
+	if succeeded(write) {
+		c.title = "A compare-and-set reported a mismatch, but wrote its value"
+	}
 	if hidesAttempt(write) {
 		c.title += ": " + write.Trail.Library + " reported a failure that no node had confirmed"
 	}
@@ -164,6 +167,8 @@ func (c *incident) proveOperation(op operation, remark string) {
 		c.prove(op.Call, node, "%s receives %s%s, which fails%s", withRole(node, before), request(op), c.via(op), errorOf(op))
 	case !succeeded(op):
 		c.prove(op.Call, node, "%s receives %s%s, whose outcome is unknown", withRole(node, before), request(op), c.via(op))
+	case c.mayHavePassedOn(op):
+		c.prove(op.Return, node, "%s, sent to %s%s, %s%s", request(op), withRole(node, before), c.via(op), outcome(op), remark)
 	case before.Term == after.Term && before.Role == after.Role || c.CalledLeader(op) && isRead(op):
 		c.prove(op.Return, node, "%s %s%s%s", withRole(node, before), answer(op), c.via(op), remark)
 	case sampled > op.Call+sampleLag || c.CalledLeader(op):
@@ -173,6 +178,13 @@ func (c *incident) proveOperation(op operation, remark string) {
 		c.prove(op.Return, node, "%s %s%s%s", node, answer(op), c.via(op), remark)
 	}
 	c.beginAt(op.Call)
+}
+
+// mayHavePassedOn reports whether an operation went to a node that was not the leader, and the record doesn't show who served it.
+func (c *incident) mayHavePassedOn(op operation) bool {
+	role := c.StatusBefore(op).Role
+	wasNoLeader := role != "" && role != leaderRole && c.StatusAfter(op).Role != leaderRole
+	return wasNoLeader && !(isRead(op) && c.followerServed)
 }
 
 // hasAttemptsToTell reports whether an operation has a trail with more than one plain success.
@@ -323,6 +335,19 @@ func answer(op operation) string {
 		return "rejects " + request(op)
 	}
 	return "acknowledges " + request(op)
+}
+
+// outcome is like answer, for a sentence whose subject is the request.
+func outcome(op operation) string {
+	switch {
+	case isRead(op) && op.Got == nil:
+		return "returns no value"
+	case op.Got != nil:
+		return "returns " + reply(op)
+	case op.Kind == linearizability.CAS && !op.Swapped:
+		return "is rejected"
+	}
+	return "is acknowledged"
 }
 
 // atIndex returns the end of a sentence about a reply, or nothing.

@@ -99,7 +99,7 @@ func TestFaultsThatWereOverBeforeTheGuiltyCallTakeOneLine(t *testing.T) {
 }
 
 func TestAValueThatComesBackWithALaterIndexWasWrittenTwice(t *testing.T) {
-	for version, want := range map[uint64]string{7: "A write was applied twice", 5: "The leader acknowledged a write before its own reads showed it"} {
+	for version, want := range map[uint64]string{7: "A write was applied twice", 5: "The leader served a stale read"} {
 		first, second, read := put("n1", "b", 300), put("n1", "c", 400), get("n1", "b", 500)
 		first.Index = 5
 		second.Index = 6

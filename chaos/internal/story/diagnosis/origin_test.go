@@ -27,7 +27,7 @@ func TestAStaleReadBeforeAnyFaultStandsForTheLaterOnes(t *testing.T) {
 		}
 	}
 	d := Explain(run, first)
-	requireTold(t, d, "A read returned stale data", "0.515 s  n3 (follower, term 1) returns a for get k: wrong reply", "no fault was needed")
+	requireTold(t, d, "A read returned stale data", "0.515 s  get k, sent to n3 (follower, term 1), returns a: wrong reply", "no fault was needed")
 	requireUntold(t, d, "partition")
 }
 

@@ -119,10 +119,14 @@ func (c *incident) evidence(victims []string) []string {
 	if c.Stall != nil {
 		texts = append(texts, c.linkLines(victims)...)
 	}
-	if len(c.proofs) > 0 && c.window.To > 0 && !c.FaultBegan(0, c.window.To) {
+	if c.precedesFaults() {
 		texts = append(texts, c.withoutFaults())
 	}
 	return texts
+}
+
+func (c *incident) precedesFaults() bool {
+	return len(c.proofs) > 0 && c.window.To > 0 && !c.FaultBegan(0, c.window.To)
 }
 
 // withoutFaults describes a violation that came before any fault of the cluster. What the lab does to a client's connections is a fault too.

@@ -137,5 +137,8 @@ func (c *incident) commitAround(write operation) string {
 	if moved == "" {
 		return ""
 	}
+	if moved == changesOf(*before.Status, *before.Status, lastIndex, commitIndex, appliedIndex) {
+		return fmt.Sprintf("after this write, the status of %s is unchanged: %s", withRole(leader, *after.Status), moved)
+	}
 	return fmt.Sprintf("during this write, the status of %s changes: %s", withRole(leader, *after.Status), moved)
 }
