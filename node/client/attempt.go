@@ -362,7 +362,7 @@ func (c *Client) attemptAlone(ctx context.Context, node int, w *call, patience t
 		body = impatientReader{body, silence, patience}
 	}
 	if err == nil {
-		a.body, err = io.ReadAll(io.LimitReader(body, replyBytesMax))
+		a.body, err = readBody(body, reply)
 	}
 	if err != nil && !stored {
 		return nil, sent, err
@@ -375,8 +375,24 @@ func (c *Client) attemptAlone(ctx context.Context, node int, w *call, patience t
 	return a, sent, nil
 }
 
+// readBody reads the decoded body of a reply. A small one of known length needs a single allocation.
+func readBody(body io.Reader, reply *http.Response) ([]byte, error) {
+	isSmall := reply.ContentLength >= 0 && reply.ContentLength <= 64<<10
+	if !isSmall || reply.Header.Get("Content-Encoding") != "" {
+		return io.ReadAll(io.LimitReader(body, replyBytesMax))
+	}
+
+	content := make([]byte, reply.ContentLength)
+	_, err := io.ReadFull(body, content) // net/http notices the end with the last byte, and reuses the connection
+	return content, err
+}
+
 // decoded returns the body of a reply. The client asks for no compression, because proxies then change or remove the ETag.
 func decoded(reply *http.Response) (io.Reader, error) {
+	if reply.Body == http.NoBody { // a 304 may name the coding of the value that it omits
+		return reply.Body, nil
+	}
+
 	switch coding := reply.Header.Get("Content-Encoding"); coding {
 	case "", "identity":
 		return reply.Body, nil
@@ -387,13 +403,28 @@ func decoded(reply *http.Response) (io.Reader, error) {
 	}
 }
 
+func timeoutParameter(limit time.Duration) string {
+	return "timeout=" + url.QueryEscape(limit.String())
+}
+
+// isProgram is the value of transport.HeaderProgram. Requests can share it, because net/http doesn't modify it.
+var isProgram = []string{"1"}
+
 func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
-	query := url.Values{"timeout": {c.slowAttempt.String()}}
+	timeout := c.timeoutParameter
 	if w.isLarge() {
-		query.Set("timeout", attemptMax.String()) // a node reads the whole body within this time
+		timeout = timeoutParameter(attemptMax) // a node reads the whole body within this time
 	}
-	maps.Copy(query, w.query)
-	request, err := http.NewRequestWithContext(ctx, w.method, c.scheme+"://"+node+w.path+"?"+query.Encode(), bytes.NewReader(w.body))
+	query := timeout
+	if len(w.query) > 0 {
+		query = w.query.Encode() + "&" + timeout
+	}
+
+	var body io.Reader
+	if len(w.body) > 0 {
+		body = bytes.NewReader(w.body)
+	}
+	request, err := http.NewRequestWithContext(ctx, w.method, c.scheme+"://"+node+w.path+"?"+query, body)
 	if err != nil {
 		return nil, err
 	}
@@ -402,7 +433,7 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 	}
 
 	w.setHeaders(request.Header)
-	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
+	request.Header["Sec-Raftlab"] = isProgram
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}

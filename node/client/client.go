@@ -85,7 +85,8 @@ type Client struct {
 	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
 	token  atomic.Pointer[string]      // the last one that a node has accepted
 
-	slowAttempt time.Duration // see nextPatience and awaitReady
+	slowAttempt      time.Duration // see nextPatience and awaitReady
+	timeoutParameter string        // has slowAttempt
 
 	cluster   atomic.Pointer[string] // see clusterName; nil until a node has answered
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
@@ -140,6 +141,7 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, scheme: "http", nodes: slices.Clone(config.Nodes), silent: make([]atomic.Pointer[time.Time], len(config.Nodes))}
 	c.slowAttempt = slowAttempt
+	c.timeoutParameter = timeoutParameter(slowAttempt)
 	c.unfit = make([]atomic.Pointer[time.Time], len(config.Nodes))
 	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
 	c.random.source = config.Random
@@ -268,6 +270,9 @@ func IfVersion(v Version) Condition {
 // IfAbsent requires that the key does not exist.
 func IfAbsent() Condition { return Condition{header: "If-None-Match", value: "*"} }
 
+// minimalReply says that the reply to a write need not repeat the value (RFC 7240 §4.2). It must not be modified.
+var minimalReply = http.Header{"Prefer": {"return=minimal"}}
+
 // Put writes a key, with at most one condition, and returns the new version. The cluster stores exactly the bytes of v.Data.
 // The default content type is application/octet-stream; with application/json the data must be valid JSON, and loses a byte order
 // mark. After an error, OutcomeOf tells whether the write took effect.
@@ -276,8 +281,9 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}
-	w.header = http.Header{"Prefer": {"return=minimal"}} // the reply need not repeat the value (RFC 7240 §4.2)
-	if slices.Contains(conditions, IfAbsent()) {         // such a write could be taken for a contender, and cannot break a lock
+	w.header = minimalReply
+	if slices.Contains(conditions, IfAbsent()) { // such a write could be taken for a contender, and cannot break a lock
+		w.header = w.header.Clone()
 		w.header.Set(lockqueue.HeaderLock, "false")
 	}
 	w.query = url.Values{}

@@ -29,8 +29,8 @@ func (r *random) bytes() []byte {
 	return b
 }
 
-func (r *random) name() string {
-	return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(r.bytes())
-}
+var nameEncoding = base32.StdEncoding.WithPadding(base32.NoPadding)
+
+func (r *random) name() string { return nameEncoding.EncodeToString(r.bytes()) }
 
 func (r *random) below(n int64) int64 { return int64(binary.BigEndian.Uint64(r.bytes()) % uint64(n)) }

@@ -63,7 +63,7 @@ func (l *attemptLog) addReply(x *exchange, reply *http.Response, body []byte) {
 	a.Replayed = reply.Header.Get("Idempotent-Replayed") != ""
 
 	switch reply.StatusCode {
-	case http.StatusOK, http.StatusNoContent:
+	case http.StatusOK, http.StatusNoContent, http.StatusNotModified:
 		a.Outcome = linearizability.OK
 	case http.StatusGatewayTimeout, http.StatusInternalServerError, http.StatusMultiStatus: // the status of a batch says nothing about its parts
 		a.Outcome = linearizability.Unknown
