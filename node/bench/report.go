@@ -196,23 +196,27 @@ func (c *comparison) reportRatios(w io.Writer) {
 		return
 	}
 
-	fmt.Fprint(w, "Ratios of the operations per second in the same repetition: median [min–max].\n\n| op | conns |")
+	fmt.Fprint(w, "Medians, and the ratio of the operations per second in the same repetition [min–max]. Latencies are p50 / p99 in ms.\n\n")
+	fmt.Fprint(w, "| systems | operation | connections | ops/s of the first | ratio | latency of the first | of the second |\n")
+	fmt.Fprint(w, "|---|---|--:|--:|--:|--:|--:|\n")
 	for _, pair := range pairs {
-		fmt.Fprintf(w, " %s / %s |", pair[0], pair[1])
-	}
-	fmt.Fprint(w, "\n|---|--:|", strings.Repeat("--:|", len(pairs)))
-	fmt.Fprintln(w)
-	for _, op := range c.throughputOps() {
-		for _, n := range c.connections {
-			fmt.Fprintf(w, "| %s | %d |", strings.ToUpper(op), n)
-			for _, pair := range pairs {
-				r := spreadOf(ratios(c.series(op, n, pair[0], rate), c.series(op, n, pair[1], rate)))
-				fmt.Fprintf(w, " %.2f [%.2f–%.2f] |", r.median, r.min, r.max)
+		for _, op := range c.throughputOps() {
+			for _, n := range c.connections {
+				ours := c.series(op, n, pair[0], rate)
+				r := spreadOf(ratios(ours, c.series(op, n, pair[1], rate)))
+				fmt.Fprintf(w, "| %s / %s | %s | %d | %.0f | %.2f [%.2f–%.2f] | %s | %s |\n", pair[0], pair[1], strings.ToUpper(op), n,
+					spreadOf(ours).median, r.median, r.min, r.max, c.latency(op, n, pair[0]), c.latency(op, n, pair[1]))
 			}
-			fmt.Fprintln(w)
 		}
 	}
 	fmt.Fprintln(w)
+}
+
+// latency returns the medians of p50 and p99, in milliseconds.
+func (c *comparison) latency(op string, connections int, system string) string {
+	p50 := spreadOf(c.series(op, connections, system, func(m cell) float64 { return m.P50.Seconds() * 1e3 }))
+	p99 := spreadOf(c.series(op, connections, system, func(m cell) float64 { return m.P99.Seconds() * 1e3 }))
+	return fmt.Sprintf("%.2f / %.2f", p50.median, p99.median)
 }
 
 // costOperations says what an operation and the size of each row are.

@@ -77,7 +77,8 @@ func TestARunMeasuresEverySystemAndRemovesItsFilesAndProcesses(t *testing.T) {
 		t.Fatalf("the comparison failed: %v\n%s\n%s", err, &progress, &out)
 	}
 	for _, want := range []string{"| PUT | 1 | raftd |", "| GET | 5 | raftd |", "| PUT | 5 | etcd-http |", "| GET | 1 | etcd-grpc |", "| GET | 5 | bare |",
-		"| raftd / etcd-grpc | raftd-http / etcd-http | raftd-http / bare |", " 0 failed.", " 0 did not have the last acknowledged value", "measured: 40 of 40", "Repeat: `",
+		"| raftd / etcd-grpc | PUT | 1 |", "| raftd-http / etcd-http | GET | 5 |", "| raftd-http / bare | PUT | 5 |",
+		" 0 failed.", " 0 did not have the last acknowledged value", "measured: 40 of 40", "Repeat: `",
 		"| bulk | 1200 keys |", "| list | 1200 keys |", "etcd-grpc, RangeStream", "| restart | 1200 keys |", "| watch | 10 watchers |", "| lock | 8 clients |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the report does not contain %q", want)
