@@ -50,7 +50,6 @@ var allowedErrors = []struct {
 	codes  []string
 	when   func(situation) bool
 }{
-	{400, []string{"forbidden"}, situation.isForeign}, // see "Rights" in package client
 	{401, []string{"unauthorized"}, situation.isForeign},
 	{403, []string{"forbidden", "unknown_host"}, situation.isForeign},
 	{404, []string{"key_not_found"}, situation.getsKey},

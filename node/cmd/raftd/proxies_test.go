@@ -3,17 +3,20 @@ package main
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"raftlab/internal/testenv"
+	"raftlab/node/client"
 )
 
 var proxyArgs = map[string][]string{"nginx": {"-g", "daemon off; error_log stderr;", "-c"}, "haproxy": {"-f"}}
@@ -86,6 +89,51 @@ func TestTheProxyConfigurationsWork(t *testing.T) {
 			await(t, func() string {
 				if status, reply := proxy.request("GET", "/v1/watch", "", "Accept", "text/event-stream"); status != 200 || reply != "retry: 1000\n\n" {
 					return fmt.Sprintf("without nodes, an EventSource gets %d %q, and so gives up", status, reply)
+				}
+				return ""
+			})
+		})
+	}
+}
+
+var openWatches = regexp.MustCompile(`\nraftd_watches (\d+)`)
+
+func TestEndedWatchesLeaveTheNodesBehindEachProxy(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	for name := range proxyArgs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			proxy, nodes := startProxy(t, name)
+			c, err := client.New(client.Config{Nodes: []string{proxy.address}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+
+			const lasting = 3 // these keep the streams open
+			for i := range lasting + 100 {
+				next, stop := iter.Pull2(c.WatchWith(t.Context(), client.WatchOptions{Key: "k", Progress: time.Minute}))
+				defer stop()
+				for event := (client.Event{}); !event.Reset; {
+					event, err, _ = next()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				if i >= lasting {
+					stop()
+				}
+			}
+
+			await(t, func() string {
+				sum := 0
+				for _, n := range nodes {
+					count, _ := strconv.Atoi(openWatches.FindStringSubmatch(n.ask(200, "GET", "/metrics", ""))[1]) // it has only digits
+					sum += count
+				}
+				if sum > lasting {
+					return fmt.Sprintf("the nodes have %d watches, want %d", sum, lasting)
 				}
 				return ""
 			})
