@@ -83,7 +83,7 @@ func (s *session) sum() setHash {
 // sessions contains at most `max` sessions. When a new one exceeds this limit, the oldest one is removed. A retry does not make
 // its session newer, because a retry must not change the state.
 type sessions struct {
-	byKey   *btree.Map[string, *session]
+	byKey   *sessionsByKey
 	byIndex *btree.Map[raft.Index, *session]
 	named   *btree.Set[requestID] // the requests of the sessions with a ClientKey
 	traces  traces
@@ -101,14 +101,14 @@ type sessions struct {
 
 func newSessions(max int) sessions {
 	return sessions{
-		byKey: btree.NewMap[string, *session](0), byIndex: btree.NewMap[raft.Index, *session](0), max: max,
+		byKey: &sessionsByKey{all: map[string]*session{}}, byIndex: btree.NewMap[raft.Index, *session](0), max: max,
 		named: new(btree.Set[requestID]), traces: traces{open: new(btree.Set[requestID])},
 	}
 }
 
 func (s *sessions) copy() sessions {
 	c := *s
-	c.byKey, c.byIndex = s.byKey.Copy(), s.byIndex.Copy()
+	c.byIndex = s.byIndex.Copy()
 	c.named, c.traces.open = s.named.Copy(), s.traces.open.Copy()
 	return c
 }

@@ -224,8 +224,8 @@ func TestSessionsBehaveLikeAPlainList(t *testing.T) {
 			if got != want {
 				t.Fatalf("the command %+v returned %+v, want %+v", c, got, want)
 			}
-			if s.sessions.byKey.Len() != len(model) || s.sessions.byIndex.Len() != len(model) {
-				t.Fatalf("the store has %d sessions by key and %d sessions by index, want %d", s.sessions.byKey.Len(), s.sessions.byIndex.Len(), len(model))
+			if len(s.sessions.byKey.all) != len(model) || s.sessions.byIndex.Len() != len(model) {
+				t.Fatalf("the store has %d sessions by key and %d sessions by index, want %d", len(s.sessions.byKey.all), s.sessions.byIndex.Len(), len(model))
 			}
 		}
 	})

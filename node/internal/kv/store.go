@@ -97,8 +97,8 @@ func newState(sessionsMax int) state {
 	}
 }
 
-// copy returns a copy that later changes of s do not affect. Both share the unchanged tree nodes. The caller must hold the
-// write lock.
+// copy returns a copy that later changes of s do not affect. Both share the unchanged tree nodes, and sessionsByKey. The caller
+// must hold the write lock.
 func (s *state) copy() state {
 	c := *s
 	c.changes = new([]Change)

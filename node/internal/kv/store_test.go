@@ -22,7 +22,11 @@ func apply(t failer, s *Store, c Command) Result {
 }
 
 // copyOf returns an independent store with the state of s.
-func copyOf(s *Store) *Store { return &Store{state: *s.freeze()} }
+func copyOf(s *Store) *Store {
+	copied := &Store{state: *s.freeze()}
+	copied.sessions.byKey = &sessionsByKey{all: maps.Clone(s.sessions.byKey.all)}
+	return copied
+}
 
 func put(key, value string) Command { return Command{Op: Put, Key: key, Value: []byte(value)} }
 
