@@ -30,8 +30,8 @@ type Entry struct {
 // delete keys.
 //
 // The only error comes last. Its code is "list_changed" if keys that the loop has not reached have changed, and no node has their former
-// state any more: it takes megabytes of changes, or a restart of all nodes. To go on in the current state, begin a new listing with
-// ListOptions.After. The loop may end early, and may take any time.
+// state any more: it takes megabytes of changes, a restart of all nodes, or a loop that spends more than four minutes on one page. To go on
+// in the current state, begin a new listing with ListOptions.After. The loop may end early, and may take any time in total.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.ListWith(ctx, ListOptions{Prefix: prefix})
 }
