@@ -22,6 +22,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -46,9 +47,12 @@ type Reply struct {
 	Text []byte
 }
 
-var errNoMessage = errors.New("the status is OK, but the reply is not one uncompressed message")
+var (
+	errNoMessage = errors.New("the status is OK, but the reply is not one message")
+	errTooLarge  = fmt.Errorf("the reply is larger than %d MiB, which is the limit", replyBytesMax>>20)
+)
 
-// Call sends a request in JSON. If the server may have received it, an error wraps attempt.ErrNoReply.
+// Call sends a request in JSON, with the deadline of ctx. If the server may have received it, an error wraps attempt.ErrNoReply.
 func (s Server) Call(ctx context.Context, m Method, request string) (Reply, error) {
 	message, err := m.Encode(request)
 	if err != nil {
@@ -88,23 +92,41 @@ func (s Server) exchange(ctx context.Context, path string, message []byte) (Repl
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
 	st := newStream(conn, message)
-	st.open(s.fields(path))
+	st.open(s.fields(ctx, path))
 	reply, err := st.await()
+
+	// What a server says once the deadline has passed may be about the deadline, and no ordinary client sees it.
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && !time.Now().Before(deadline) {
+		err = context.DeadlineExceeded
+	}
 	if err != nil {
 		return Reply{}, fmt.Errorf("%w: %w", attempt.ErrNoReply, cmp.Or(ctx.Err(), err))
 	}
 	return reply, nil
 }
 
-func (s Server) fields(path string) []hpack.HeaderField {
+func (s Server) fields(ctx context.Context, path string) []hpack.HeaderField {
 	fields := []hpack.HeaderField{
 		{Name: ":method", Value: http.MethodPost}, {Name: ":scheme", Value: "http"}, {Name: ":path", Value: path},
 		{Name: ":authority", Value: s.Address}, {Name: "te", Value: "trailers"}, {Name: "content-type", Value: "application/grpc"},
+		{Name: "grpc-accept-encoding", Value: acceptedEncodings},
+	}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline && s.Metadata.Get("grpc-timeout") == "" {
+		fields = append(fields, hpack.HeaderField{Name: "grpc-timeout", Value: timeoutText(time.Until(deadline))})
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Metadata)) {
 		fields = append(fields, hpack.HeaderField{Name: strings.ToLower(name), Value: s.Metadata.Get(name)})
 	}
 	return fields
+}
+
+// timeoutText returns a value of grpc-timeout, which has at most eight digits. It rounds up, so that the client gives up first.
+func timeoutText(left time.Duration) string {
+	const valueMax = 99_999_999
+	if milliseconds := max(left, 0)/time.Millisecond + 1; milliseconds <= valueMax {
+		return fmt.Sprintf("%dm", milliseconds)
+	}
+	return fmt.Sprintf("%dH", left/time.Hour+1)
 }
 
 const (
@@ -115,7 +137,7 @@ const (
 	frameBytesMax   = 16384
 	headerTableSize = 4096
 
-	// replyBytesMax is the window of the server. It is never renewed.
+	// replyBytesMax is the window of the server. It is never renewed. It also limits a reply after decompression.
 	replyBytesMax = 128 << 20
 
 	// A message follows a flag for compression, and its length.
@@ -132,6 +154,7 @@ type stream struct {
 	initialWindow    int // of a stream, as the server has set it
 	streamCredit     int // what the server has added to that, less what was sent
 
+	encoding string // of compressed messages in the reply
 	received []byte
 }
 
@@ -194,13 +217,17 @@ func (st *stream) await() (Reply, error) {
 			}
 		case *http2.DataFrame:
 			st.received = append(st.received, f.Data()...)
-			if f.StreamEnded() || len(st.received) >= replyBytesMax {
+			if len(st.received) >= replyBytesMax {
+				return Reply{}, errTooLarge
+			}
+			if f.StreamEnded() {
 				return Reply{}, errors.New("the reply has no gRPC status")
 			}
 		case *http2.MetaHeadersFrame:
 			if f.StreamEnded() {
 				return st.reply(f)
 			}
+			st.encoding = valuesOf(f)["grpc-encoding"]
 		case *http2.RSTStreamFrame:
 			return Reply{}, fmt.Errorf("the server reset the stream: %v", f.ErrCode)
 		case *http2.GoAwayFrame:
@@ -229,11 +256,16 @@ func (st *stream) widen(f *http2.WindowUpdateFrame) {
 	}
 }
 
-func (st *stream) reply(trailers *http2.MetaHeadersFrame) (Reply, error) {
-	fields := map[string]string{}
-	for _, field := range trailers.Fields {
-		fields[field.Name] = field.Value
+func valuesOf(headers *http2.MetaHeadersFrame) map[string]string {
+	values := map[string]string{}
+	for _, field := range headers.Fields {
+		values[field.Name] = field.Value
 	}
+	return values
+}
+
+func (st *stream) reply(trailers *http2.MetaHeadersFrame) (Reply, error) {
+	fields := valuesOf(trailers)
 	number, err := strconv.ParseUint(fields["grpc-status"], 10, 31)
 	if err != nil {
 		return Reply{}, errors.New("the reply has no gRPC status")
@@ -247,11 +279,15 @@ func (st *stream) reply(trailers *http2.MetaHeadersFrame) (Reply, error) {
 		return Reply{code, []byte(text)}, nil
 	}
 
-	// A server compresses only for a client that offers it.
 	data := st.received
-	isOneMessage := len(data) >= prefixBytes && data[0] == 0 && int(binary.BigEndian.Uint32(data[1:])) == len(data)-prefixBytes
+	isOneMessage := len(data) >= prefixBytes && int(binary.BigEndian.Uint32(data[1:])) == len(data)-prefixBytes
 	if !isOneMessage {
 		return Reply{}, errNoMessage
 	}
-	return Reply{OK, data[prefixBytes:]}, nil
+
+	message := data[prefixBytes:]
+	if isCompressed := data[0] != 0; isCompressed {
+		message, err = decompress(st.encoding, message)
+	}
+	return Reply{OK, message}, err
 }

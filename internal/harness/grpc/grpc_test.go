@@ -1,9 +1,12 @@
 package grpc_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -104,6 +107,98 @@ func TestMetadataReachesTheServer(t *testing.T) {
 
 	if got, err := server.Call(t.Context(), echoMethod(t), "{}"); !strings.Contains(string(got.Text), "Bearer t") {
 		t.Errorf("got %s and the error %v", got.Text, err)
+	}
+}
+
+func TestTheServerGetsTheDeadlineOfACall(t *testing.T) {
+	deadlines := make(chan time.Time, 1)
+	server := serving(t, func(ctx context.Context, _ string, _ map[string]any) (string, error) {
+		deadline, _ := ctx.Deadline()
+		deadlines <- deadline
+		return "{}", nil
+	})
+
+	for _, timeout := range []time.Duration{10 * time.Minute, 1000 * time.Hour} {
+		sent := time.Now().Add(timeout)
+		ctx, cancel := context.WithDeadline(t.Context(), sent)
+		_, err := server.Call(ctx, echoMethod(t), "{}")
+		cancel()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := <-deadlines; got.Before(sent) || got.After(sent.Add(timeout/2)) {
+			t.Errorf("with a timeout of %v, the server's deadline differs by %v", timeout, got.Sub(sent))
+		}
+	}
+}
+
+// overdue is a context whose deadline has passed, but whose timer has not fired yet.
+type overdue struct{ context.Context }
+
+func (overdue) Deadline() (time.Time, bool) { return time.Unix(1, 0), true }
+
+func TestARefusalAfterTheDeadlineIsNoReply(t *testing.T) {
+	server := serving(t, func(context.Context, string, map[string]any) (string, error) {
+		return "", status.Error(codes.Unavailable, "gave up")
+	})
+	server.Metadata = http.Header{"Grpc-Timeout": {"1H"}}
+	server.Dial = func(_ context.Context, network, address string) (net.Conn, error) { return net.Dial(network, address) }
+
+	if got, err := server.Call(overdue{t.Context()}, echoMethod(t), "{}"); !errors.Is(err, attempt.ErrNoReply) {
+		t.Errorf("got %v and the error %v", got.Code, err)
+	}
+}
+
+// compressor replaces each reply of a server.
+type compressor struct {
+	name  string
+	write func(w io.Writer, message []byte) error
+}
+
+func (c compressor) Type() string                         { return c.name }
+func (c compressor) Do(w io.Writer, message []byte) error { return c.write(w, message) }
+
+func compressing(t *testing.T, c compressor) grpc.Server {
+	//lint:ignore SA1019 only this option compresses without the client's consent, and stores use it
+	return serving(t, echoing, grpcgo.RPCCompressor(c))
+}
+
+func writeGzip(w io.Writer, message []byte) error {
+	packer, _ := gzip.NewWriterLevel(w, gzip.BestSpeed)
+	_, err := packer.Write(message)
+	return errors.Join(err, packer.Close())
+}
+
+func TestACompressedReplyIsDecoded(t *testing.T) {
+	got, err := compressing(t, compressor{"gzip", writeGzip}).Call(t.Context(), echoMethod(t), `{"text":"a b"}`)
+
+	if err != nil || !strings.Contains(string(got.Text), `"text":"a b"`) {
+		t.Errorf("got %s and the error %v", got.Text, err)
+	}
+}
+
+func TestAReplyThatCannotBeDecodedIsNoReply(t *testing.T) {
+	var megabyte bytes.Buffer
+	if err := writeGzip(&megabyte, make([]byte, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	writing := func(data []byte) func(io.Writer, []byte) error {
+		return func(w io.Writer, _ []byte) error {
+			_, err := w.Write(data)
+			return err
+		}
+	}
+
+	for want, c := range map[string]compressor{
+		`compressed with "lz4"`: {"lz4", writeGzip},
+		"not valid deflate":     {"deflate", writeGzip},
+		"larger than 128 MiB":   {"gzip", writing(bytes.Repeat(megabyte.Bytes(), 129))},
+	} {
+		_, err := compressing(t, c).Call(t.Context(), echoMethod(t), `{"text":"a"}`)
+		if !errors.Is(err, attempt.ErrNoReply) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want %q", err, want)
+		}
 	}
 }
 

@@ -72,6 +72,17 @@ func (s Schema) Find(name string) (Method, error) {
 	return found[0], found[0].incomplete
 }
 
+// AtPath returns the method with a path such as /mystore.v1.KV/Get, or nil if it is unknown or the type of its request or reply is.
+func (s Schema) AtPath(path string) protoreflect.MethodDescriptor {
+	name := protoreflect.FullName(strings.ReplaceAll(strings.TrimPrefix(path, "/"), "/", "."))
+	for _, m := range s {
+		if _, lacksTypes := m.MethodDescriptor.(methodWithoutTypes); m.FullName() == name && !lacksTypes {
+			return m
+		}
+	}
+	return nil
+}
+
 // IsUnary reports whether the method takes one message and returns one.
 func (m Method) IsUnary() bool { return !m.IsStreamingClient() && !m.IsStreamingServer() }
 
