@@ -75,6 +75,9 @@ func open(ctx context.Context, o Options) (command, error) {
 		files = append([]string{o.File}, files...)
 	}
 	source, err := composefile.Locate(files, o.Profiles, o.Env)
+	if err == nil {
+		err = source.CheckSizes() // compose has no limit
+	}
 	if err != nil {
 		return command{}, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}

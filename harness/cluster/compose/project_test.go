@@ -12,6 +12,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/compose/composefile"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/testenv"
@@ -36,6 +37,17 @@ func kvdService(names ...string) string {
 		text += "  " + name + ": {image: none}\n"
 	}
 	return text
+}
+
+func TestAnOversizedDotEnvNeverReachesCompose(t *testing.T) {
+	dir := write(t, "docker-compose.yml: "+kvdService("db1"), ".env: ")
+	if err := os.Truncate(filepath.Join(dir, ".env"), 17<<20); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := Config(t.Context(), Options{Files: []string{dir}}); !errors.Is(err, composefile.ErrTooLarge) {
+		t.Errorf("got the error %v", err)
+	}
 }
 
 func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {

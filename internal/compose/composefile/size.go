@@ -44,6 +44,15 @@ func checkSize(paths ...string) error {
 	return nil
 }
 
+// CheckSizes returns ErrTooLarge if a file of the project exceeds the limit. It leaves any other error to the program that reads them.
+func (s Source) CheckSizes() error {
+	variables, err := s.variables()
+	if errors.Is(err, ErrTooLarge) {
+		return err
+	}
+	return s.checkSizes(variables)
+}
+
 // checkSizes applies the limit to each file that the loader would read. The loader has neither a limit nor a hook that sees all paths. It
 // reports any other error.
 func (s Source) checkSizes(variables types.Mapping) error {
