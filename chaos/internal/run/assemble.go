@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/traffic"
 	"raftlab/chaos/internal/run/active"
 	"raftlab/chaos/internal/run/audit"
 	"raftlab/chaos/internal/run/clients"
@@ -45,6 +46,7 @@ func (t *Test) assemble(baseline *application.Baseline, abort context.CancelCaus
 	observer := &live.Observer{Cluster: t.Cluster, System: t.System, Dir: t.Dir, Console: out, Pace: timing, Faults: faults, Progress: t.Progress}
 	observer.Traffic.Dir = t.Dir.Dir()
 	observer.Traffic.Rate = t.Rate
+	observer.Traffic.Schema, _ = harness.Capability[traffic.Schema](t.System)
 	timing.Nodes = observer.Nodes
 	keeper := processes.NewKeeper(observer)
 

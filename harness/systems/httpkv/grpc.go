@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"raftlab/harness"
 	"raftlab/harness/attempt"
 	"raftlab/internal/harness/grpc"
@@ -33,6 +35,8 @@ type GRPC struct {
 	reading sync.Once
 	schema  grpc.Schema
 	err     error
+
+	reflected atomic.Pointer[grpc.Schema] // the latest answer of a server
 
 	methods     sync.Map    // request, with its placeholders -> grpc.Method
 	hasShortIDs atomic.Bool // {id} or {client} stands in a field of 32 bits
@@ -67,7 +71,24 @@ func (s *System) schemaAt(ctx context.Context, endpoint string) (grpc.Schema, er
 	if errors.Is(err, grpc.ErrNoReflection) {
 		return nil, misfit{s.wrong("proto", "%v, so list its .proto files, as in proto: [proto/kv.proto]", err)}
 	}
+	if err == nil {
+		s.GRPC.reflected.Store(&schema)
+	}
 	return schema, err
+}
+
+// GRPCMethod returns the method with a path such as /raft.Raft/RequestVote, or nil if neither the .proto files nor reflection have
+// described it. The lab names the fields in the messages between nodes with it.
+func (s *System) GRPCMethod(path string) protoreflect.MethodDescriptor {
+	if s.GRPC == nil {
+		return nil
+	}
+	if reflected := s.GRPC.reflected.Load(); reflected != nil {
+		return reflected.AtPath(path)
+	}
+
+	schema, _ := s.GRPC.files() // Validate reports an error
+	return schema.AtPath(path)
 }
 
 // misfit is an error in the description that no wait will change.

@@ -20,7 +20,7 @@ type Body struct {
 	Entries []Span  `json:"entries,omitempty"`
 }
 
-// Field is a whole number or a boolean at the top level of a body.
+// Field is a whole number, a boolean or an enum of protobuf at the top level of a body.
 type Field struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/internal/backend/containers"
 )
@@ -31,6 +33,8 @@ var contentLength = regexp.MustCompile(`\n(?i:content-length):`)
 type Recorder struct {
 	Dir  string  // for a temporary file
 	Rate float64 // of the load, in operations per second
+	// Schema describes the messages of gRPC. It may be nil.
+	Schema Schema
 
 	mu      sync.Mutex
 	tally   tally
@@ -240,7 +244,7 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event, data []byte) {
 	}
 
 	if protobuf := c.decoder.Protobuf(); protobuf != nil {
-		m.Body = protobufBody(protobuf)
+		m.Body = r.bodyOfProtobuf(*protobuf, e.fromClient)
 	} else if m.Bytes <= BodyMax && len(m.Fields) == 0 {
 		d.text = append(d.text, data...)
 		m.Body = bodyOf(d.text)
@@ -248,6 +252,22 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event, data []byte) {
 	if !d.unfinished || m.Bytes > BodyMax {
 		d.text = nil
 	}
+}
+
+// bodyOfProtobuf names the fields of a message if the schema has its method.
+func (r *Recorder) bodyOfProtobuf(message protocol.Protobuf, isRequest bool) Body {
+	var method protoreflect.MethodDescriptor
+	if r.Schema != nil {
+		method = r.Schema.GRPCMethod(message.Method)
+	}
+
+	switch {
+	case method == nil:
+		return protobufBody(message.Data)
+	case isRequest:
+		return namedBody(message, method.Input())
+	}
+	return namedBody(message, method.Output())
 }
 
 // pair returns the position of the request that a message answers, or zero. Unknown protocols need not consist of requests and replies.

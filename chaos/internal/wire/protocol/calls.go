@@ -82,7 +82,7 @@ type piece struct {
 	batchID  int64 // that of the batch that it ends, which does not depend on where the piece begins
 	names    names
 	outcome  outcome
-	protobuf []byte
+	protobuf *Protobuf
 }
 
 func (p *piece) message(containedID int64) Message {

@@ -202,6 +202,7 @@ func (h *http2) request(number uint32, headers map[string]string, id int64) {
 	s := &stream{isGRPC: strings.HasPrefix(headers["content-type"], "application/grpc") && grpcMethod.MatchString(path)}
 
 	if s.isGRPC {
+		s.requests.method, s.responses.method = path, path
 		s.call = h.say(command{name: nameOf(path), writes: !grpcRead.MatchString(path)}, id)
 	} else {
 		s.call = h.say(h.httpCommand(headers[":method"], path), id)
@@ -304,11 +305,19 @@ func (h *http2) data(r *reader, fromClient bool, header h2.FrameHeader, raw fram
 // grpcPrefixSize is that of the flag for compression and the size before each message.
 const grpcPrefixSize = 5
 
-// Protobuf returns the first message of gRPC that begins in the latest piece, as far as its first frame has it, or nil.
-func (c *Conn) Protobuf() []byte { return c.piece.protobuf }
+// Protobuf is a message of gRPC, as far as its first frame has it.
+type Protobuf struct {
+	Method  string // such as /raft.Raft/RequestVote
+	Data    []byte
+	IsWhole bool
+}
+
+// Protobuf returns the first uncompressed message of gRPC that begins in the latest piece, or nil.
+func (c *Conn) Protobuf() *Protobuf { return c.piece.protobuf }
 
 // grpcMessages follows the messages in one direction of a stream.
 type grpcMessages struct {
+	method     string
 	count      int
 	prefix     []byte
 	left       int  // of the latest message
@@ -326,7 +335,7 @@ func (m *grpcMessages) read(p *piece, r *reader, body fields, size int) (begins 
 				offerProtobuf(r, content, 4)
 			}
 			if m.fresh && !m.compressed && p.protobuf == nil {
-				p.protobuf = bytes.Clone(content)
+				p.protobuf = &Protobuf{Method: m.method, Data: bytes.Clone(content), IsWhole: len(content) == m.left}
 			}
 			m.fresh = false
 			m.left -= count
@@ -337,8 +346,11 @@ func (m *grpcMessages) read(p *piece, r *reader, body fields, size int) (begins 
 		m.prefix = append(m.prefix, body.byte())
 		size--
 		if len(m.prefix) == grpcPrefixSize {
-			*m = grpcMessages{count: m.count + 1, left: bigEndian(m.prefix[1:]), fresh: true, compressed: m.prefix[0] != 0}
+			*m = grpcMessages{method: m.method, count: m.count + 1, left: bigEndian(m.prefix[1:]), fresh: true, compressed: m.prefix[0] != 0}
 			begins = true
+			if m.left == 0 && p.protobuf == nil { // all its fields are zero
+				p.protobuf = &Protobuf{Method: m.method, IsWhole: true}
+			}
 		}
 	}
 	return begins
