@@ -69,6 +69,8 @@ type Hunt struct {
 	Known       []known.Finding
 	Earlier     []string // the folders of earlier hunts
 	Functions   []string // see summary.Summary.Functions
+	// Regressions has the results of the regression tests, which run before the search.
+	Regressions []summary.Regression
 	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
 	Status func(line string)
 
@@ -126,6 +128,7 @@ func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) 
 	s := &State{Hunt: h, Began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
 	s.Summary.Seed = h.Seed
 	s.Summary.Functions = h.Functions
+	s.Summary.Regressions = h.Regressions
 	s.setWorkers(h.Parallel)
 	s.progress = startProgress(h)
 	defer s.progress.stop()

@@ -267,6 +267,22 @@ func (p *Plan) Application() bool { return p.adapter.isApplication() }
 // Folder returns the folder that --system names, or nil.
 func (p *Plan) Folder() *folder.Folder { return p.adapter.folder }
 
+// ProjectDir returns the directory of the user's compose project, or an empty string if the plan has none.
+func (p *Plan) ProjectDir() string {
+	switch {
+	case p.project.section != nil:
+		return p.project.section.Dir
+	case p.Compose == "":
+		return ""
+	}
+
+	source, err := locateProject(p.project.options())
+	if err != nil { // the run reports it
+		return ""
+	}
+	return source.Dir()
+}
+
 // NodeNames returns the nodes of a compose project, or nil if its files do not show them. It starts nothing.
 func (p *Plan) NodeNames() []string {
 	if p.Virtual() {

@@ -16,6 +16,9 @@ func (h *options) again() string {
 	if h.knownFile != "" {
 		words = append(words, "--known", h.knownFile)
 	}
+	if h.findings != "" {
+		words = append(words, "--findings", h.findings)
+	}
 	if h.faults != "" {
 		words = append(words, "--faults", h.faults)
 	}

@@ -35,6 +35,9 @@ func (h *options) print(ctx context.Context, stdout io.Writer, p *launch.Plan, s
 	head, runs := preview(ctx, p, space)
 
 	fmt.Fprintf(stdout, "# for: %v\n", h.lasts)
+	for _, regression := range h.regressions {
+		fmt.Fprintf(stdout, "# regression test: %s\n", humanize.Printable(regression.ScheduleFile))
+	}
 	for _, line := range head {
 		fmt.Fprintf(stdout, "# %s\n", line)
 	}

@@ -48,6 +48,9 @@ type options struct {
 	out      string
 	dryRun   bool
 
+	findings    string // the directory of the regression tests
+	regressions []*launch.Plan
+
 	until     string
 	knownFile string
 	image     string // of the pods; empty: the hunt runs on this machine
@@ -83,6 +86,8 @@ Flags such as --clients or --workload fix that value for all runs.
 An application hunt works through a list of faults, and retries each failure on its own in a fresh copy. It can pass only after the first
 pass, which kills each service and resets each connection unless you exclude them. It stops when the list is done or after ten minutes, and
 resumes from earlier hunts in --out.
+
+Before the search, a hunt runs the schedules in the project's findings directory, and fails if one of these fixed bugs is back.
 
 When it ends or is interrupted, a hunt writes summary.md, junit.xml and known.yml: what it found and how to reproduce it, what it tested,
 and what it did not cover. The exit code is 1 if there is a finding.`,
@@ -140,6 +145,8 @@ func (h *options) register() *pflag.FlagSet {
 		"stop after the list, or after an application's first-pass; the hunt cannot pass if a budget runs out first "+
 			"(default for an application: list, unless --for is given)")
 	s.StringVar(&h.knownFile, "known", "", "`file` of accepted findings that don't fail the hunt, such as an earlier hunt's known.yml")
+	s.StringVar(&h.findings, "findings", "",
+		"`directory` with the schedules of fixed bugs, which run before the search and outside --for, or none (default: the project's findings)")
 	s.StringVar(&h.faults, "faults", "",
 		"inject only these faults or fault types, such as 'kill,partition,pause leader' (default: all that apply)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "stop once the first finding is confirmed and shrunk")
@@ -167,9 +174,10 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 		return nil, exit.Usage("hunt takes a single --system")
 	}
 
-	run.Scenario = "no-faults"
-	run.Reused = true
-	p, err := run.Plan()
+	calm := run
+	calm.Scenario = "no-faults"
+	calm.Reused = true
+	p, err := calm.Plan()
 	if err != nil {
 		return nil, err
 	}
@@ -203,13 +211,18 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 	if h.toleratesFailures(p) {
 		h.request.KeepGoing = true
 	}
-	return p, h.fields.Blame(err)
+	if err != nil {
+		return nil, h.fields.Blame(err)
+	}
+
+	run.KeepGoing = h.request.KeepGoing // a known failure must not hide another
+	h.regressions, err = h.planRegressions(run, p)
+	return p, err
 }
 
 // do executes the hunt that options.plan has checked, and prints its summary.
 func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 	began := time.Now()
-	h.Deadline = began.Add(h.lasts)
 	space, err := p.Space(nil, h.faults) // finds mistakes before anything is built
 	if err != nil {
 		return h.fields.Blame(err)
@@ -236,6 +249,9 @@ func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 			fmt.Fprintf(stdout, "plan    %s\n", line)
 		}
 	}
+
+	h.Regressions = h.runRegressions(ctx, stdout)
+	h.Deadline = time.Now().Add(h.lasts)
 
 	var hunted summary.Summary
 	if h.image != "" {

@@ -61,6 +61,7 @@ func (h *options) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan)
 	}
 
 	sum := summary.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
+	sum.Regressions = h.Regressions
 	var packed [][]byte
 	for _, r := range results {
 		packed = append(packed, r.Hunt)

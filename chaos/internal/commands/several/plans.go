@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/batch"
@@ -27,7 +28,7 @@ func Plans(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 		scenarios = []string{""} // see Flags.Plan
 	}
 
-	f.Reused = len(scenarios) > 1
+	f.Reused = f.Reused || len(scenarios) > 1
 	var plans []*launch.Plan
 	for _, f.Scenario = range scenarios {
 		for _, f.System = range systems {
@@ -49,6 +50,20 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
+func isSchedule(path string) bool {
+	return strings.EqualFold(filepath.Ext(path), ".txt") && !strings.HasPrefix(filepath.Base(path), ".") && !isFolder(path)
+}
+
+// HasSchedules reports whether Plans would find a schedule in a folder, or an error that it must report.
+func HasSchedules(dir string) bool {
+	if !isFolder(dir) {
+		return false
+	}
+
+	files, err := os.ReadDir(dir)
+	return err != nil || slices.ContainsFunc(files, func(file os.DirEntry) bool { return isSchedule(filepath.Join(dir, file.Name())) })
+}
+
 // planFolder returns the plans for each schedule in the folder that --schedule names. Each keeps its seed, and has the name of its file.
 func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	dir := f.ScheduleFile
@@ -60,7 +75,7 @@ func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	for _, file := range files {
 		extension := filepath.Ext(file.Name())
 		f.ScheduleFile = filepath.Join(dir, file.Name())
-		if !strings.EqualFold(extension, ".txt") || strings.HasPrefix(file.Name(), ".") || isFolder(f.ScheduleFile) {
+		if !isSchedule(f.ScheduleFile) {
 			continue
 		}
 

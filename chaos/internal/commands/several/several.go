@@ -38,17 +38,8 @@ import (
 // Run executes the requests, and prints and writes their table. Of the flags, it reads --parallel, --count and --until-fail.
 // After an interrupt or a wrong option, no further run starts.
 func Run(ctx context.Context, stdout io.Writer, requests []batch.Request, f *launch.Flags) error {
-	first := requests[0].Plan
-	batch.RemoveFiles(first.Out)
-
-	b := batch.Batch{Requests: requests, Parallel: cmp.Or(f.Parallel, min(overload.Bears(), execute.UsualParallel(first)))}
-	if first.Adopted() { // all runs use the same nodes
-		b.Parallel = 1
-	}
-	b.Build = func(ctx context.Context, p *launch.Plan) { _ = p.BuildAhead(ctx) } // the rows of the plan report an error
-	b.Execute = func(ctx context.Context, row *batch.Row) error { return executeRow(ctx, row, f.Count > 1) }
-	b.Enough = func(row batch.Row) bool { return isWrongOption(row) || f.UntilFail && row.Verdict == chaos.Fail }
-	table := RunShowingProgress(ctx, stdout, b)
+	batch.RemoveFiles(requests[0].Plan.Out)
+	table := Execute(ctx, stdout, requests, f)
 
 	wrong := slices.IndexFunc(table, isWrongOption)
 	if wrong < 0 {
@@ -64,6 +55,19 @@ func Run(ctx context.Context, stdout io.Writer, requests []batch.Request, f *lau
 		return exit.With(verdict.ExitFail, table[wrong].Err)
 	}
 	return table[wrong].Err
+}
+
+// Execute is the part of Run that executes the requests and shows their progress.
+func Execute(ctx context.Context, stdout io.Writer, requests []batch.Request, f *launch.Flags) batch.Table {
+	first := requests[0].Plan
+	b := batch.Batch{Requests: requests, Parallel: cmp.Or(f.Parallel, min(overload.Bears(), execute.UsualParallel(first)))}
+	if first.Adopted() { // all runs use the same nodes
+		b.Parallel = 1
+	}
+	b.Build = func(ctx context.Context, p *launch.Plan) { _ = p.BuildAhead(ctx) } // the rows of the plan report an error
+	b.Execute = func(ctx context.Context, row *batch.Row) error { return executeRow(ctx, row, f.Count > 1) }
+	b.Enough = func(row batch.Row) bool { return isWrongOption(row) || f.UntilFail && row.Verdict == chaos.Fail }
+	return RunShowingProgress(ctx, stdout, b)
 }
 
 func isWrongOption(row batch.Row) bool { return exit.Of(row.Err).Code == verdict.ExitUsage }

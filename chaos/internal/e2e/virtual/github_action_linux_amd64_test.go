@@ -30,7 +30,7 @@ func runAction(t *testing.T, workspace string, inputs ...string) job {
 	var output strings.Builder
 	command := exec.CommandContext(t.Context(), script)
 	command.Dir = workspace
-	command.Env = append(command.Environ(), "PROJECT=.", "BACKEND=virtual", "FLAGS=", "SHARD=", "MERGE=false", "RESULTS=raftlab-hunt")
+	command.Env = append(command.Environ(), "PROJECT=", "BACKEND=virtual", "FLAGS=", "SHARD=", "MERGE=false", "RESULTS=raftlab-hunt")
 	command.Env = append(command.Env, "GITHUB_STEP_SUMMARY="+summaryFile)
 	command.Env = append(command.Env, inputs...)
 	command.Stdout, command.Stderr = &output, &output
@@ -72,8 +72,28 @@ func TestTheActionFailsIfAFixedBugIsBack(t *testing.T) {
 	e2e.WriteFiles(t, project, map[string]string{"findings/dead-connection.txt": "at 1s kill store for 2s\n"})
 
 	got := runAction(t, project, `FLAGS=--faults "kill api" --until list --seed 1`)
-	if got.code != verdict.ExitFail || !strings.Contains(got.summary, "PASS") {
+	if got.code != verdict.ExitFail || !strings.Contains(got.summary, "A fixed bug is back") {
 		t.Fatalf("exit code %d, want a hunt that passes and a schedule that fails\n%s", got.code, got.output)
+	}
+}
+
+func TestTheActionPassesOnOnlyWhatTheUserHasTyped(t *testing.T) {
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "raftlab"), []byte("#!/bin/sh\nprintf '[%s]' \"$@\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	for inputs, want := range map[string]string{
+		"":                                   "[hunt][.]",
+		"PROJECT=my shop:sync;SHARD=1/2":     "[hunt][my shop:sync][--shard][1/2]",
+		"BACKEND=virtual;FLAGS=--for 1m":     "[hunt][.][--backend][virtual][--for][1m]",
+		"FLAGS=--faults 'kill db' -f a.yml":  "[hunt][--faults][kill db][-f][a.yml]",
+		"FLAGS=--system=.:sync --profile $X": "[hunt][--system=.:sync][--profile][$X]",
+	} {
+		env := append([]string{"PATH=" + bin + ":" + os.Getenv("PATH"), "BACKEND="}, strings.FieldsFunc(inputs, func(r rune) bool { return r == ';' })...)
+		if got := runAction(t, t.TempDir(), env...); got.code != 0 || got.output != want {
+			t.Errorf("with %q: exit code %d and %s, want %s", inputs, got.code, got.output, want)
+		}
 	}
 }
 

@@ -57,6 +57,49 @@ func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
 	expect("", regression, verdict.ExitPass, "worker-works-again")
 }
 
+func TestAHuntRunsTheSchedulesOfFixedBugs(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := e2e.ExampleProject(t, "dead-connection", true)
+	e2e.WriteFiles(t, dir, map[string]string{"findings/dead-connection.txt": "at 1s kill store for 2s\n"})
+	hunt := func(out string, flags ...string) e2e.Output {
+		missesTheBug := []string{"hunt", dir, "--faults", "kill api", "--until", "list", "--converge-within", "10s", "--out", out}
+		return e2e.Invoke(t, slices.Concat(missesTheBug, inVirtualTime, flags)...)
+	}
+
+	t.Run("a merge of shards keeps the failure", func(t *testing.T) {
+		report := []string{"report", "--out", t.TempDir()}
+		for _, shard := range []string{"1/2", "2/2"} {
+			out := t.TempDir()
+			got := hunt(out, "--shard", shard)
+			if isBack := strings.Contains(got.Stdout, "a fixed bug is back"); isBack != (shard == "1/2") {
+				t.Errorf("seed 1, shard %s: %+v", shard, got)
+			}
+			report = append(report, filepath.Join(out, "latest-hunt"))
+		}
+
+		got := e2e.Invoke(t, report...)
+		junit := contentOf(t, filepath.Join(report[2], "junit.xml"))
+		if got.Code != verdict.ExitFail || !strings.Contains(junit, "dead-connection.txt") || !strings.Contains(junit, "<failure") {
+			t.Errorf("seed 1: %+v\n%s", got, junit)
+		}
+	})
+
+	t.Run("--findings none skips them", func(t *testing.T) {
+		if got := hunt(t.TempDir(), "--findings", "none"); got.Code != verdict.ExitPass {
+			t.Errorf("seed 1: %+v", got)
+		}
+	})
+
+	t.Run("one that doesn't fit is refused", func(t *testing.T) {
+		e2e.WriteFiles(t, dir, map[string]string{"findings/renamed.txt": "at 1s kill gone for 2s\n"})
+		if got := hunt(t.TempDir()); got.Code != verdict.ExitUsage || !strings.Contains(got.Stderr, "renamed.txt") {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
 func TestAReportOfShardsExitsLikeAHunt(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

@@ -342,15 +342,15 @@ func (s *Summary) writeKnown(dir string) error {
 	return harness.ReplaceFile(dir, known.FileName, text)
 }
 
-// savedDir is the folder of a hunt that has a schedule for each finding.
-const savedDir = "findings"
+// SavedDir is the folder of a hunt that has a schedule for each finding. A project keeps those of its fixed bugs under the same name.
+const SavedDir = "findings"
 
 var notInFileName = regexp.MustCompile(`[^\pL\pN]+`)
 
 // writeSaved writes the schedules that a team keeps as regression tests.
 func (s *Summary) writeSaved(dir string) (err error) {
 	const nameMax = 50
-	dir = filepath.Join(dir, savedDir)
+	dir = filepath.Join(dir, SavedDir)
 	taken := map[string]bool{}
 
 	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {

@@ -13,7 +13,7 @@ import (
 
 // Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, a verdict for most
 // runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, no open finding, no doubt
-// (doubts.go), the end of a list that the user has asked for, and no interrupt.
+// (doubts.go), the end of a list that the user has asked for, no interrupt, and a PASS of each regression test.
 func (s *Summary) Conclude() {
 	s.Proven = 0
 	for _, n := range s.Faults {
@@ -33,6 +33,7 @@ func (s *Summary) Conclude() {
 		s.Verdict = verdict.Unknown
 		s.Reason = "the hunt was interrupted; until then, " + s.Reason
 	}
+	s.weighRegressions()
 }
 
 func (s *Summary) judgedRuns() int {

@@ -20,6 +20,9 @@ import (
 // Print prints the end of the hunt in a directory.
 func (s *Summary) Print(stdout io.Writer, dir string) {
 	fmt.Fprint(stdout, document.Console(s.document(dir).Blocks...))
+	if search := s.overruled; search != nil {
+		fmt.Fprintf(stdout, "%-7s the search alone: %s\n", search.Verdict, humanize.Printable(search.Reason))
+	}
 	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
 }
 

@@ -16,10 +16,10 @@ import (
 
 func (s *Summary) whatIsBroken() []document.Block {
 	known := s.KnownLines()
-	blocks := []document.Block{document.Section("What is broken")}
+	blocks := append([]document.Block{document.Section("What is broken")}, s.regressionBlocks()...)
 
 	switch {
-	case len(s.Findings) > 0:
+	case len(s.Findings) > 0 || slices.ContainsFunc(s.Regressions, Regression.isFailed):
 	case s.Verdict != verdict.Pass:
 		blocks = append(blocks, document.Statement("The hunt was inconclusive; the verdict gives the reason."))
 	case len(known) > 0:

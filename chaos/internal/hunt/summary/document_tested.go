@@ -30,6 +30,9 @@ func (s *Summary) whatWasTested() []document.Block {
 		blocks = append(blocks, runs, document.OnConsole{document.Say("runs", s.runCounts())}, faults)
 	}
 
+	if counts := s.regressionCounts(); counts != "" {
+		blocks = append(blocks, document.Say("fixed", counts))
+	}
 	if s.Code != nil {
 		blocks = append(blocks, document.Say("code", "reached "+s.Code.counts()))
 	}

@@ -31,6 +31,10 @@ func (s *Summary) asRun() (r report.Run) {
 		r.Checks = testsOf(s.list(), s.Findings)
 	}
 
+	for _, regression := range s.Regressions {
+		r.Checks = append(r.Checks, regression.test())
+	}
+
 	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
 		looked := strings.Join(append([]string{s.Reason}, s.Caveats()...), "\n")
 		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: looked, Reason: s.Reason})

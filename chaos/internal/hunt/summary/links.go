@@ -14,7 +14,7 @@ import (
 )
 
 // ownRun matches the part of the path of a run that lies within its hunt. The beginning may be outdated, because a hunt can be moved.
-var ownRun = regexp.MustCompile(`(?:^|/)(runs/\d{4,}/[^/]+)$`)
+var ownRun = regexp.MustCompile(`(?:^|/)((?:runs/\d{4,}|` + RegressionsDir + `)/[^/]+)$`)
 
 // runName tells the runs of a hunt apart. Two runs of one schedule in the same second differ only in their numbers.
 func runName(dir string) string { return filepath.Base(filepath.Dir(dir)) + "/" + filepath.Base(dir) }

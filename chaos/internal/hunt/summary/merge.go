@@ -203,6 +203,9 @@ func (s *Summary) RunDirs() (dirs []*string) {
 			dirs = append(dirs, &f.Ordinary.Dir)
 		}
 	}
+	for i := range s.Regressions {
+		dirs = append(dirs, &s.Regressions[i].Dir)
+	}
 	for i := range s.Warnings {
 		dirs = append(dirs, &s.Warnings[i].Dir)
 	}

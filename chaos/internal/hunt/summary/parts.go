@@ -234,6 +234,7 @@ func (s *Summary) join(part Summary) {
 	s.LeftOut = sets.Union(s.LeftOut, part.LeftOut)
 	s.Unreached = sets.Intersect(s.Unreached, part.Unreached)
 	s.Findings = append(s.Findings, part.Findings...)
+	s.Regressions = append(s.Regressions, part.Regressions...)
 
 	if part.Table != nil {
 		s.Table = cmp.Or(s.Table, &apptable.Table{})

@@ -35,6 +35,8 @@ type Summary struct {
 	Findings    []*Finding      `json:"findings"`
 	LeftOut     []string        `json:"left_out,omitempty"` // the checks of findings that did not fit into the result of their part
 
+	Regressions []Regression `json:"regressions,omitempty"`
+
 	Runs       map[string]int `json:"runs"`                 // by outcome, such as PASS; with the run without faults
 	Examining  int            `json:"examining"`            // further runs, which repeated and shrank findings
 	Excused    int            `json:"excused,omitempty"`    // runs without a verdict in which a check has failed: see verdict.Check.Excused
@@ -79,8 +81,9 @@ type Summary struct {
 	Proven  int     `json:"proven_faults"`
 	Shrinks Shrinks `json:"shrinks,omitzero"`
 
-	mergedIn      string        // the folder of a hunt that Merge has made
-	ExaminingTook time.Duration `json:"-"` // of the runs that CPU.Examining counts, in real time
+	overruled     *verdict.Check // the verdict of the search, if a regression test has replaced it
+	mergedIn      string         // the folder of a hunt that Merge has made
+	ExaminingTook time.Duration  `json:"-"` // of the runs that CPU.Examining counts, in real time
 }
 
 // Injections counts the faults of one type in runs that were judged, or that a finding has. Proven needs the final reads too.

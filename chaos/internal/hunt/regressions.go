@@ -1,0 +1,30 @@
+package hunt
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
+)
+
+// AcceptsRegression reports whether the known findings accept the failure of a saved schedule. A team may keep the schedule of a bug that
+// it has not fixed yet.
+func (h Hunt) AcceptsRegression(saved schedule.Schedule, run verdict.Result) bool {
+	current := sets.Filter(h.Known, func(f known.Finding) bool { return !f.Expired(time.Now()) })
+	isKnown := func(symptom failure.Symptom) bool {
+		return slices.ContainsFunc(current, func(f known.Finding) bool {
+			if isOfApplication := saved.Check != ""; isOfApplication {
+				return f.Check == symptom.Name() && !f.OnlyHit() && slices.ContainsFunc(saved.Entries, f.Lists)
+			}
+			return f.Lists(known.Random) && f.Covers(symptom, run) // a saved schedule is no scenario
+		})
+	}
+
+	symptoms := failure.Of(run)
+	accepted := symptoms.Accepted(isKnown)
+	return len(accepted) > 0 && len(symptoms.Besides(accepted)) == 0
+}

@@ -1,0 +1,85 @@
+package summary
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
+	"raftlab/internal/sets"
+)
+
+// RegressionsDir is the directory of a hunt that has the runs of its regression tests.
+const RegressionsDir = "regressions"
+
+// Regression is the result of a regression test: a schedule that a team keeps for a fixed bug.
+type Regression struct {
+	File    string          `json:"file"`
+	Verdict verdict.Verdict `json:"verdict"`
+	Reason  string          `json:"reason"`
+	Known   bool            `json:"known,omitempty"` // it has failed, but known findings accept that
+	Dir     string          `json:"run,omitempty"`
+	Repeat  string          `json:"repeat"`
+}
+
+func (r Regression) isFailed() bool { return r.Verdict == verdict.Fail && !r.Known }
+
+func (r Regression) isUndecided() bool { return r.Verdict != verdict.Pass && r.Verdict != verdict.Fail }
+
+// test returns it as a check for CI.
+func (r Regression) test() verdict.Check {
+	c := verdict.Check{Name: "regression test " + r.File, Verdict: r.Verdict, Reason: r.Reason, Looked: "repeat: " + r.Repeat}
+	if r.Known {
+		c.Verdict = verdict.Nothing
+		c.Reason = "a known finding: " + r.Reason
+	}
+	return c
+}
+
+// weighRegressions lets the regression tests overrule a milder verdict of the search.
+func (s *Summary) weighRegressions() {
+	failed := sets.Map(sets.Filter(s.Regressions, Regression.isFailed), func(r Regression) string { return r.File })
+	undecided := slices.IndexFunc(s.Regressions, Regression.isUndecided)
+	search := verdict.Check{Verdict: s.Verdict, Reason: s.Reason}
+	s.overruled = nil
+
+	switch {
+	case len(failed) > 0 && s.Verdict == verdict.Fail:
+		s.Reason += "; a fixed bug is back: " + humanize.List(failed)
+	case len(failed) > 0:
+		s.Verdict, s.Reason, s.overruled = verdict.Fail, "a fixed bug is back: "+humanize.List(failed), &search
+	case undecided >= 0 && s.Verdict == verdict.Pass:
+		r := s.Regressions[undecided]
+		s.Verdict, s.Reason, s.overruled = r.Verdict, fmt.Sprintf("the regression test %s has no verdict: %s", r.File, r.Reason), &search
+	}
+}
+
+// regressionBlocks shows the regression tests that have not passed.
+func (s *Summary) regressionBlocks() (blocks []document.Block) {
+	for _, r := range s.Regressions {
+		heading := document.Heading{Level: document.OfFinding, Text: "A fixed bug is back: " + r.File, Grave: true}
+		switch {
+		case r.isUndecided():
+			heading.Text, heading.Grave = "A regression test has no verdict: "+r.File, false
+		case !r.isFailed():
+			continue
+		}
+		blocks = append(blocks, heading, document.Say("", r.Reason), reportLine(s.runLink(r.Dir), ""), document.Command{Label: "repeat", Text: r.Repeat})
+	}
+	return blocks
+}
+
+// regressionCounts is empty for a hunt without regression tests.
+func (s *Summary) regressionCounts() string {
+	if len(s.Regressions) == 0 {
+		return ""
+	}
+
+	passed := sets.Filter(s.Regressions, func(r Regression) bool { return r.Verdict == verdict.Pass })
+	text := fmt.Sprintf("%d of %s passed", len(passed), humanize.Count(len(s.Regressions), "regression test"))
+	if known := sets.Filter(s.Regressions, func(r Regression) bool { return r.Known }); len(known) > 0 {
+		text += fmt.Sprintf("; %d failed as known findings allow", len(known))
+	}
+	return text
+}
