@@ -1,4 +1,4 @@
-# Every test, each night.
+# Every test. It runs on request, and each night if the repository variable RAFTLAB_NIGHTLY is true.
 name: all
 on:
   schedule: [{cron: "17 1 * * *"}]
@@ -7,6 +7,7 @@ permissions: {contents: read}
 
 jobs:
   all:
+    if: github.event_name != 'schedule' || vars.RAFTLAB_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:

@@ -1,4 +1,4 @@
-# The other environments, one job each, every week.
+# The other environments, one job each. They run on request, and every week if the repository variable RAFTLAB_WEEKLY is true.
 name: environments
 on:
   schedule: [{cron: "17 2 * * 6"}]
@@ -7,6 +7,7 @@ permissions: {contents: read}
 
 jobs:
   linux:
+    if: github.event_name != 'schedule' || vars.RAFTLAB_WEEKLY == 'true'
     strategy:
       fail-fast: false
       matrix:
@@ -23,6 +24,7 @@ jobs:
 
   # Tests that need Docker or Linux are skipped, or not compiled.
   macos:
+    if: github.event_name != 'schedule' || vars.RAFTLAB_WEEKLY == 'true'
     runs-on: macos-latest
     timeout-minutes: 30
     steps:

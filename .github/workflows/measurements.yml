@@ -1,4 +1,5 @@
-# Measures how often the searches succeed, each night. They use fresh seeds, so a failure here blocks no change.
+# Measures how often the searches succeed. They use fresh seeds, so a failure here blocks no change.
+# It runs on request, and each night if the repository variable RAFTLAB_NIGHTLY is true.
 name: measurements
 on:
   schedule: [{cron: "47 1 * * *"}]
@@ -7,6 +8,7 @@ permissions: {contents: read}
 
 jobs:
   measure:
+    if: github.event_name != 'schedule' || vars.RAFTLAB_NIGHTLY == 'true'
     strategy:
       fail-fast: false
       matrix:
