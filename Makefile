@@ -14,6 +14,9 @@ STILL_COMPILING = { while sleep 30 >/dev/null 2>&1 && kill -0 $$$$ 2>/dev/null; 
 ENGINE  := GOOS= GOARCH= go run -ldflags=-s ./harness/cluster/docker/internal/engine
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
 
+# The clone may lie in another repository, whose go.work doesn't list it.
+export GOWORK = off
+
 # Binaries and tests share compiled packages only if their build flags match.
 # Linking strips the debug data (DWARF), so the compiler need not write it. The packages below chaos have no hot loops,
 # and compile much faster without inlining. internal/host/ownsource has the same flags.

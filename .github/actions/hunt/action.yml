@@ -1,8 +1,8 @@
 name: raftlab hunt
 description: Hunts for bugs in a compose project, checks that its fixed bugs stay fixed, and publishes the results.
 inputs:
-  project: {description: The directory of the compose file., default: .}
-  backend: {description: "Where the services run: auto for containers, or virtual.", default: auto}
+  project: {description: "The directory of the compose file, or DIRECTORY:VARIANT. It is . unless flags selects the project, as -f does.", default: ""}
+  backend: {description: "The value of --backend. Without it, the project's own setting applies.", default: ""}
   flags: {description: "Further flags of raftlab hunt, such as --until list --for 30m. Quotes work as in a shell.", default: ""}
   shard: {description: "This job's share of the hunt, such as 1/4.", default: ""}
   merge: {description: "With true, the job merges the results of the shards instead of hunting.", default: "false"}
@@ -10,13 +10,27 @@ inputs:
 runs:
   using: composite
   steps:
-    - id: names # neither artifact names nor the keys of caches may contain a slash or a comma
+    # The jobs of a matrix share GITHUB_JOB, so their inputs and their position tell their results and caches apart. Neither kind of name
+    # may contain a slash, a colon or a comma.
+    - id: names
       shell: bash
-      env: {SHARD: "${{ inputs.shard }}"}
+      env:
+        PROJECT: ${{ inputs.project }}
+        BACKEND: ${{ inputs.backend }}
+        FLAGS: ${{ inputs.flags }}
+        SHARD: ${{ inputs.shard }}
+        POSITION: ${{ strategy.job-index }}
       run: |
-        echo "source=$(realpath "$GITHUB_ACTION_PATH/../../..")" >> "$GITHUB_OUTPUT"
-        echo "modules=$(sha256sum < "$GITHUB_ACTION_PATH/../../../go.sum" | cut -c1-16)" >> "$GITHUB_OUTPUT"
-        echo "results=raftlab-${SHARD:+shard-${SHARD/\//-of-}-}$GITHUB_JOB" >> "$GITHUB_OUTPUT"
+        digest() { printf '%s\n' "$@" | sha256sum | cut -c1-8; }
+        source=$(realpath "$GITHUB_ACTION_PATH/../../..")
+        hunt=$(digest "$PROJECT" "$BACKEND" "$FLAGS")
+        [ -z "$PROJECT$BACKEND$FLAGS" ] || selected=-$hunt # a merge without these inputs takes all shards
+        {
+          echo "source=$source"
+          echo "modules=$(sha256sum < "$source/go.sum" | cut -c1-16)"
+          echo "results=raftlab-${SHARD:+shard-${SHARD/\//-of-}-}$GITHUB_JOB-${POSITION:-0}-$hunt"
+          echo "shards=raftlab-shard-*${selected:-}"
+        } >> "$GITHUB_OUTPUT"
 
     - id: go
       uses: actions/setup-go@v7
@@ -35,9 +49,9 @@ runs:
       run: |
         make -C "$SOURCE" lab
         echo "$SOURCE/bin" >> "$GITHUB_PATH"
-    - if: inputs.backend == 'virtual' # it needs user namespaces, which Ubuntu restricts
+    - if: inputs.merge != 'true' # virtual time needs user namespaces, which Ubuntu restricts, and only raftlab knows the project's backend
       shell: bash
-      run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+      run: sudo -n sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0 || echo "without sudo, virtual time may be unable to run images"
 
     - id: earlier # a hunt begins with what the last one has found or left out
       if: inputs.merge != 'true'
@@ -48,7 +62,7 @@ runs:
         restore-keys: ${{ steps.names.outputs.results }}-hunt-
     - if: inputs.merge == 'true'
       uses: actions/download-artifact@v8
-      with: {pattern: raftlab-shard-*, merge-multiple: true}
+      with: {pattern: "${{ steps.names.outputs.shards }}", merge-multiple: true}
 
     - shell: bash
       env:
