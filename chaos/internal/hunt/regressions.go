@@ -20,7 +20,9 @@ func (h Hunt) AcceptsRegression(saved schedule.Schedule, run verdict.Result) boo
 			if isOfApplication := saved.Check != ""; isOfApplication {
 				return f.Check == symptom.Name() && !f.OnlyHit() && slices.ContainsFunc(saved.Entries, f.Lists)
 			}
-			return f.Lists(known.Random) && f.Covers(symptom, run) // a saved schedule is no scenario
+
+			// A saved schedule is no scenario.
+			return f.Lists(known.Random) && f.Covers(symptom, run) && f.Fits(known.EvidenceIn(symptom, run))
 		})
 	}
 
