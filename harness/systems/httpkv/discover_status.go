@@ -158,7 +158,7 @@ func (s *statusSearch) findRole() ([]Line, error) {
 	}
 
 	for _, role := range s.pathsOf("role") {
-		if roles := s.rolesAt(Paths{Role: role}); slices.ContainsFunc(roles, isUnknownRole) {
+		if roles := s.rolesAt(Paths{Role: role}); len(s.valuesAt(role)) > 1 && slices.ContainsFunc(roles, isUnknownRole) {
 			lines := []Line{{"status", []string{s.store.StatusPath}}, {"role", []string{role}}, term}
 			return nil, fmt.Errorf("the nodes report the roles %q; add %s, and the meanings of these codes, as in "+
 				"roles: {follower: 0, candidate: 1, leader: 2}", roles, joined(lines))

@@ -159,6 +159,18 @@ func TestASecondInitRemovesFollowerIfAllNodesServeNow(t *testing.T) {
 	}
 }
 
+func TestARemovedFollowerItemStaysForTheTasks(t *testing.T) {
+	node := listen(t, inMemory())
+	store := fitting()
+	store.Replies.Follower = []string{"200 ask"}
+	store.Tasks = map[harness.Task]string{harness.MemberTask: "GET /members/{name}"}
+
+	_, err := store.Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
+	if lacking, _ := errors.AsType[*httpkv.Incomplete](err); lacking == nil || fmt.Sprint(lacking.Lines) != "[follower: member 200 ask]" {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestInitNeverRemovesAGuaranteeThatTheStoreBreaks(t *testing.T) {
 	s := &styledStore{style: style{created: "200 busy"}, data: map[string]string{}, term: 1}
 	node := listen(t, s.node(true))

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
+	"raftlab/internal/sorted"
 )
 
 // This file lets Try learn again what a description says about the replies, after the store has changed.
@@ -58,4 +59,11 @@ func (t *trial) forget(contradiction outdated) {
 	t.items = sets.Filter(t.items, func(it item) bool { return !it.is(contradiction.item) })
 	t.lacking.remove(contradiction.item)
 	t.lacking.Notes = append(t.lacking.Notes, contradiction.item.String()+" no longer matches the store's behavior, so it was removed")
+
+	// No trial sends a task to a follower, whose refusal would pass for an answer without the item.
+	if it := contradiction.item; it.meaning == follower && it.operation == "" {
+		for task := range sorted.All(t.store.Tasks) {
+			t.lacking.add(string(follower), string(task)+" "+it.written, "")
+		}
+	}
 }

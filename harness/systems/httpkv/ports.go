@@ -49,10 +49,14 @@ func (t *trial) explainByPort(ctx context.Context, failure error) error {
 		}
 	}
 
+	isOtherProtocol := errors.Is(first, grpc.ErrOtherProtocol)
+	if isOtherProtocol {
+		first = grpc.ErrOtherProtocol // the request is not the cause
+	}
 	node := t.cluster.Nodes()[0]
 	_, selected, _ := net.SplitHostPort(node.Address)
 	answer := fmt.Sprintf("%s doesn't serve the requests on port %s (%v)", node.Name, selected, first)
-	isOtherProtocol := errors.Is(first, grpc.ErrOtherProtocol)
+
 	if ports := t.findPorts(ctx); ports != nil {
 		switch err := t.tryPorts(ctx, ports); {
 		case err == nil:

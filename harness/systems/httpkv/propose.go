@@ -49,7 +49,7 @@ type Incomplete struct {
 }
 
 func (e *Incomplete) add(field, value, evidence string) {
-	e.evidence = sets.Union(e.evidence, []string{evidence})
+	e.evidence = sets.Without(sets.With(e.evidence, evidence), "")
 	i := slices.IndexFunc(e.Lines, func(l Line) bool { return l.Field == field })
 	if i < 0 {
 		e.Lines = append(e.Lines, e.store.lineWith(meaning(field), value))
