@@ -131,7 +131,7 @@ func (l *Lease) remove(ctx context.Context, within time.Duration) error {
 		return nil
 	}
 	// A hung node must leave time for the others.
-	removal := &call{method: http.MethodDelete, path: keyPath(l.key), key: l.unsettled, hurries: true, within: within}
+	removal := &call{method: http.MethodDelete, path: keyPath(l.key), storeKey: l.key, key: l.unsettled, hurries: true, within: within}
 	_, err := l.client.retry(ctx, removal)
 	if hasCode(err, reused) || hasCode(err, forgotten) {
 		removal.key = ""
