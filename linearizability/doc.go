@@ -38,6 +38,7 @@
 // enough about registers, texts, versions and etcd to avoid that on the usual histories. A very busy key can still be UNKNOWN with:
 //
 //   - dozens of repeated values, many cas and many unknown outcomes;
+//   - an etcd report in which dozens of deletes and transactions on several keys have timed out together;
 //   - banks, and the models of CheckModel and CheckPorcupine;
 //   - writes that report no version, in the check "replies"; --map version=ignore checks the values alone;
 //   - a counter whose additions have different amounts; --model counter checks the bounds alone.

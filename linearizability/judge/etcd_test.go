@@ -185,6 +185,8 @@ func TestAFailOfEtcdSaysWhatTheStoreHeld(t *testing.T) {
 
 // realEtcdResults unpacks five runs of the robustness tests of etcd 3.7.5, one for each kind of traffic. Each had one member, which was
 // killed once, and 20 requests per second. The run Kubernetes drew more stale gets than usual, so that it has reads of the empty key.
+//
+// In a sixth run, with 200 requests per second, the member was not killed. Its backend was locked for 1 s, so 40 requests timed out.
 func realEtcdResults(t *testing.T) (dir string, reports []string) {
 	archive, err := zip.OpenReader("testdata/etcd-results.zip")
 	if err != nil {
@@ -195,7 +197,7 @@ func realEtcdResults(t *testing.T) (dir string, reports []string) {
 	dir = t.TempDir()
 	err = os.CopyFS(dir, archive)
 	reports, _ = etcdreport.Below(dir)
-	if err != nil || len(reports) != 5 {
+	if err != nil || len(reports) != 6 {
 		t.Fatalf("found the reports %v, with the error %v", reports, err)
 	}
 	return dir, reports

@@ -179,9 +179,9 @@ func hasOrder(model porcupine.Model, state any, left []linearizability.Operation
 }
 
 func TestAStallGetsTheVerdictOfASearchThroughEveryOrder(t *testing.T) {
-	histories := uint64(2000)
+	histories := uint64(1000)
 	if testing.Short() {
-		histories = 200
+		histories = 100
 	}
 
 	passes := uint64(0)
@@ -209,7 +209,7 @@ func TestAStallGetsTheVerdictOfASearchThroughEveryOrder(t *testing.T) {
 }
 
 func TestAStallWithManyTimeoutsNeedsFewSteps(t *testing.T) {
-	for seed, timeouts := range []int{16, 40, 40, 40, 100} {
+	for seed, timeouts := range []int{16, 40, 100} {
 		r := stall{keys: 10, answered: 40, timeouts: timeouts}.simulate(rand.New(rand.NewPCG(uint64(seed), 2)))
 		got := linearizability.CheckModel(t.Context(), r.operations(), r.Model(), linearizability.Options{Steps: 50_000}, r.Hint)
 		if got.Verdict != linearizability.Pass {
