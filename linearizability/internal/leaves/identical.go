@@ -13,6 +13,16 @@ func Identical(a, b any) (areIdentical bool, read int) {
 	return areIdentical, c.leaves
 }
 
+// ShareMemory reports whether two values are the same pointer, map or slice.
+func ShareMemory(a, b any) bool {
+	v, w := reflect.ValueOf(a), reflect.ValueOf(b)
+	if reflect.TypeOf(a) != reflect.TypeOf(b) {
+		return false
+	}
+	hasOneExtent := v.Kind() == reflect.Pointer || v.Kind() == reflect.Map || v.Kind() == reflect.Slice && v.Len() == w.Len()
+	return hasOneExtent && v.UnsafePointer() == w.UnsafePointer()
+}
+
 // comparison is one run of Identical.
 type comparison struct{ leaves int }
 

@@ -14,6 +14,7 @@ import (
 // with references, such as a slice or a map, can be modified.
 type witness struct {
 	sawReferences bool
+	steps         int64 // the witnessed calls of Step so far; no state can change between two of them
 
 	lastType          reflect.Type
 	lastHasReferences bool
@@ -48,6 +49,7 @@ func (w *witness) noted(p search.Problem) search.Problem {
 type sealed struct {
 	state  any
 	digest uint64
+	readAt int64 // witness.steps when it last had this digest
 }
 
 func unsealed(state any) any {
@@ -68,8 +70,16 @@ func (r *race) witnessed(p search.Problem) search.Problem {
 	p.Step = func(state any, op int) (bool, any) {
 		r.verify(state)
 		ok, next := plain.Step(unsealed(state), op)
+		r.steps++
 		if !ok {
 			return false, state
+		}
+
+		// A read usually returns its argument, which then needs one digest instead of two.
+		_, isSealed := state.(*sealed)
+		if isSealed && leaves.ShareMemory(unsealed(state), next) {
+			r.verify(state)
+			return true, state
 		}
 		return true, r.seal(next)
 	}
@@ -95,19 +105,23 @@ func (r *race) seal(state any) any {
 	if !r.note(state) {
 		return state
 	}
-	return &sealed{state, r.digest(state)}
+	return &sealed{state, r.digest(state), r.steps}
 }
 
 func (r *race) verify(state any) {
 	s, isSealed := state.(*sealed)
-	if isSealed && r.digest(s.state) != s.digest {
+	if !isSealed || s.readAt == r.steps {
+		return
+	}
+	if r.digest(s.state) != s.digest {
 		panic(errModified)
 	}
+	s.readAt = r.steps
 }
 
 // digest reads a whole state. In a set of possible states it ignores their order, because a model may sort them to compare them, as etcd's does.
 func (r *race) digest(state any) uint64 {
 	digest, read := leaves.Digest(state, r.initial > 0)
-	r.rivals.work += leafWork * int64(read)
+	r.rivals.work += int64(read) // a leaf of a digest takes about as long as a call of Equal
 	return digest
 }
