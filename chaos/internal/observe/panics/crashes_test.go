@@ -25,6 +25,7 @@ func TestADeathByASignalIsFoundWhoeverReportsIt(t *testing.T) {
 		"installing a handler for SIGSEGV":                                        "",
 		"[Warning] Aborted connection 12 to db: 'shop'":                           "",
 		"cannot publish: message bus error":                                       "",
+		"ERROR the session has died with error code -4":                           "",
 		"write failed: Broken pipe":                                               "",
 		"[signal SIGSEGV: segmentation violation code=0x1 addr=0x0 pc=0x4]":       "",
 	} {

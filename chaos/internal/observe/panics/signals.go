@@ -27,25 +27,25 @@ var deadlySignals = []deadlySignal{
 }
 
 // ending matches the words for the end of a process. A program may also name a signal when it installs a handler, or sends it.
-const ending = `(?i:exit|\bdied|\bdead|\bdeath|killed|terminated|crash|was sent|core dumped|fatal|\bERR)`
+const ending = `(?i:exit|\bdied|\bdead|\bdeath|killed|terminated|crash|was sent|core dumped|fatal|caught|received|^npm )`
 
 func newDeadlySignal(name string, number int, description string, more ...string) deadlySignal {
-	// A shell adds 128 to the number, and Python negates it.
-	named := fmt.Sprintf(`(?:\b%s\b|(?i:\bsignal\W{1,3}%d\b|(?:code|status)\W{1,3}%d\b|code[ =:]+-%d\b))`, name, number, 128+number, number)
+	// A shell adds 128 to the number.
+	named := fmt.Sprintf(`(?:\b%s\b|(?i:\bsignal\W{1,3}%d\b|(?:code|status)\W{1,3}%d\b))`, name, number, 128+number)
 
 	return deadlySignal{name, regexp.MustCompile(strings.Join(append(more,
 		ending+`.*`+named,
 		named+`.*`+ending,
-		`(?i:\bsignal:? `+description+`)`,                     // Go's os/exec, and Apache
-		`exit status `+fmt.Sprint(128+number)+`\b`,            // the same behind a shell
-		`(?:^|: +\d+ )`+description+`(?:$|  | \(core dumped)`, // dash and bash
+		`(?i:\bsignal:? `+description+`)`,                       // Go's os/exec, and Apache
+		fmt.Sprintf(`(?:exit|return) ?code[ =:]+-%d\b`, number), // Python
+		`(?:^|: +\d+ )`+description+`(?:$|  | \(core dumped)`,   // dash and bash
 	), "|"))}
 }
 
 // signalWords has a part of each match, because package regexp is too slow for each line of a log.
 var signalWords = []string{
 	"SIG", "ignal", "egmentation", "egfault", "Aborted", "Bus error", "Floating point", "Illegal instruction", "Trace/", "Killed", "Broken pipe",
-	"xit", "died", "was sent",
+	"xit", "died", "was sent", "returncode",
 }
 
 // Deaths returns the lines of a log that report a death by a signal. It leaves out the line that Go adds to a runtime error.
