@@ -10,7 +10,6 @@ import (
 	"raftlab/chaos/internal/commands/several"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 )
 
@@ -61,7 +60,7 @@ func (h *options) runRegressions(ctx context.Context, stdout io.Writer) (results
 	for _, row := range several.Execute(ctx, stdout, several.Requests(h.regressions, 1, batch.NewSeeds), &launch.Flags{Parallel: 1}) {
 		results = append(results, summary.Regression{
 			File: row.Plan.ScheduleFile, Verdict: row.Verdict, Reason: row.Reason, Dir: row.Dir, Repeat: h.command(row.Plan.ScheduleFile),
-			Known: row.Verdict == verdict.Fail && h.AcceptsRegression(row.Plan.Schedule, row.Result),
+			Known: h.AcceptsRegression(row.Plan.Schedule, row.Result),
 		})
 	}
 	return results

@@ -18,14 +18,16 @@ type Regression struct {
 	File    string          `json:"file"`
 	Verdict verdict.Verdict `json:"verdict"`
 	Reason  string          `json:"reason"`
-	Known   bool            `json:"known,omitempty"` // it has failed, but known findings accept that
+	Known   bool            `json:"known,omitempty"` // it has not passed, but known findings accept that
 	Dir     string          `json:"run,omitempty"`
 	Repeat  string          `json:"repeat"`
 }
 
 func (r Regression) isFailed() bool { return r.Verdict == verdict.Fail && !r.Known }
 
-func (r Regression) isUndecided() bool { return r.Verdict != verdict.Pass && r.Verdict != verdict.Fail }
+func (r Regression) isUndecided() bool {
+	return r.Verdict != verdict.Pass && r.Verdict != verdict.Fail && !r.Known
+}
 
 // test returns it as a check for CI.
 func (r Regression) test() verdict.Check {
@@ -79,7 +81,7 @@ func (s *Summary) regressionCounts() string {
 	passed := sets.Filter(s.Regressions, func(r Regression) bool { return r.Verdict == verdict.Pass })
 	text := fmt.Sprintf("%d of %s passed", len(passed), humanize.Count(len(s.Regressions), "regression test"))
 	if known := sets.Filter(s.Regressions, func(r Regression) bool { return r.Known }); len(known) > 0 {
-		text += fmt.Sprintf("; %d failed as known findings allow", len(known))
+		text += fmt.Sprintf("; known findings accept %d", len(known))
 	}
 	return text
 }

@@ -16,6 +16,7 @@ func TestARegressionTestOverrulesOnlyAMilderVerdict(t *testing.T) {
 		{verdict.Pass, Regression{Verdict: verdict.Fail}, verdict.Fail},
 		{verdict.Pass, Regression{Verdict: verdict.Fail, Known: true}, verdict.Pass},
 		{verdict.Pass, Regression{Verdict: verdict.Unknown}, verdict.Unknown},
+		{verdict.Pass, Regression{Verdict: verdict.Unknown, Known: true}, verdict.Pass},
 		{verdict.Pass, Regression{Verdict: verdict.Environment}, verdict.Environment},
 		{verdict.Unknown, Regression{Verdict: verdict.Pass}, verdict.Unknown},
 		{verdict.Environment, Regression{Verdict: verdict.Fail}, verdict.Fail},
