@@ -22,10 +22,12 @@ COPY internal/backend/tapwire internal/backend/tapwire
 COPY internal/host/version internal/host/version
 COPY internal/backend/wallclock internal/backend/wallclock
 COPY internal/backend/rules internal/backend/rules
+COPY internal/backend/egress internal/backend/egress
+COPY internal/backend/hiddenenv internal/backend/hiddenenv
 # `go build` downloads only the modules that these two programs import.
 RUN mkdir -p /out/data \
  && CGO_ENABLED=0 go build -tags "$TAGS" -trimpath -ldflags=-s -o /out/raftd ./node/cmd/raftd \
- && CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/raftlab-agent ./chaos/agent
+ && CGO_ENABLED=0 go build -trimpath -ldflags='-s -E=_rt0_agent' -o /out/raftlab-agent ./chaos/agent
 
 FROM scratch
 COPY --from=build /out/raftd /out/raftlab-agent /

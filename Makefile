@@ -8,6 +8,8 @@ MUTANT  ?= local-read
 S       ?=
 TESTFLAGS ?=
 GOBUILD := GOGC=400 go build -ldflags=-s
+# The agent has its own entry point: see internal/backend/hiddenenv.
+AGENTBUILD := $(GOBUILD) -ldflags='-s -E=_rt0_agent'
 # With empty caches, Go compiles silently for minutes. A recipe that starts with this prints progress every 30 seconds.
 STILL_COMPILING = { while sleep 30 >/dev/null 2>&1 && kill -0 $$$$ 2>/dev/null; do echo "still compiling"; done & }; trap "kill $$!" EXIT;
 # Only the lab decides whether a Docker daemon is available, and which one. GOOS and GOARCH may be those of an image.
@@ -87,7 +89,7 @@ carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
 	  echo "compiling for linux/$$arch"; \
 	  mkdir "$(CARRIED)/$$arch"; \
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -tags lab -o "$(CARRIED)/$$arch/raftd-lab" ./node/cmd/raftd; \
-	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
+	  GOOS=linux GOARCH=$$arch $(AGENTBUILD) -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
 	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build "$(CARRIED)/$$arch/raftd-virtual" ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
 	done; \
@@ -111,7 +113,7 @@ image: ## build the images raftlab/node:dev and raftlab/node:lab with the local 
 	@echo "Compiling raftd and building its images. With empty caches, this takes a few minutes."
 	@set -e; arch=$$($(ENGINE) arch); \
 	export GOOS=linux GOARCH=$$arch; \
-	$(GOBUILD) -o bin/image/raftlab-agent ./chaos/agent; \
+	$(AGENTBUILD) -o bin/image/raftlab-agent ./chaos/agent; \
 	for tag in $(IMAGE_TAGS); do \
 	  $(GOBUILD) -tags $$tag -o bin/image/raftd ./node/cmd/raftd; \
 	  $(ENGINE) node $(IMAGE):$$tag bin/image; \

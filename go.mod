@@ -18,7 +18,6 @@ require (
 	github.com/distribution/reference v0.7.0
 	github.com/docker/cli v29.10.2+incompatible
 	github.com/docker/go-units v0.5.0
-	github.com/florianl/go-nfqueue/v2 v2.1.0
 	github.com/google/go-cmp v0.7.0
 	github.com/google/nftables v0.4.0
 	github.com/hanwen/go-fuse/v2 v2.12.1

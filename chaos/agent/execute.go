@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"syscall"
 	"time"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/hiddenenv"
 )
 
 // runExecute executes each containers.Request on stdin, and prints its containers.Output. A start through the container engine
@@ -48,7 +48,7 @@ const notExecuted = 127
 func execute(ctx context.Context, r containers.Request) containers.Output {
 	var stdout, stderr containers.Kept
 	c := exec.CommandContext(ctx, r.Args[0], r.Args[1:]...)
-	c.Env = append(os.Environ(), r.Env...)
+	c.Env = append(hiddenenv.Restored(), r.Env...)
 	c.Stdout = &stdout
 	c.Stderr = &stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

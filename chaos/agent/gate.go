@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/hiddenenv"
 )
 
 // Each start of a container creates a new network namespace, also a start by its restart policy. So every container of a private copy
@@ -30,20 +31,21 @@ const (
 
 	gateTimeout = 2 * time.Minute
 	admitted    = "admitted"
+	hostsMax    = 16 << 10 // bytes; an arrival must fit in one packet
 )
 
 // arrival is the message of a gate.
 type arrival struct {
 	Service    string
+	Hostname   string
 	ResolvConf string
+	Hosts      string // the content of /etc/hosts
 }
 
 // runGate returns only after an error.
 func runGate(service string, argv []string) error {
-	if service != containers.GateOpen {
-		if err := handOver(guardSocket, service); err != nil {
-			return fmt.Errorf("this container of a private copy can't start without the lab's guard: %w", err)
-		}
+	if err := handOver(guardSocket, service); err != nil {
+		return fmt.Errorf("this container of a private copy can't start without the lab's guard: %w", err)
 	}
 	_ = handOver(tapSocket, service) // a cluster has no tap, and a tap reports its own failure
 
@@ -51,7 +53,7 @@ func runGate(service string, argv []string) error {
 	if err != nil && !errors.Is(err, exec.ErrDot) {
 		return err
 	}
-	return fmt.Errorf("exec %s: %w", program, syscall.Exec(program, argv, os.Environ()))
+	return fmt.Errorf("exec %s: %w", program, syscall.Exec(program, argv, hiddenenv.Restored()))
 }
 
 func handOver(socket, service string) error {
@@ -67,8 +69,10 @@ func handOver(socket, service string) error {
 		return err
 	}
 	defer own.Close()
-	resolvConf, _ := os.ReadFile("/etc/resolv.conf") // without it, the container has no name servers
-	message, _ := json.Marshal(arrival{service, string(resolvConf)})
+	resolvConf, _ := os.ReadFile("/etc/resolv.conf") // without these, the container has no such names
+	hosts, _ := os.ReadFile("/etc/hosts")
+	hostname, _ := os.Hostname()
+	message, _ := json.Marshal(arrival{service, hostname, string(resolvConf), string(hosts[:min(len(hosts), hostsMax)])})
 	if _, _, err := conn.WriteMsgUnix(message, unix.UnixRights(int(own.Fd())), nil); err != nil {
 		return err
 	}
@@ -113,7 +117,7 @@ func answerGate(conn *net.UnixConn, admit func(arrival, namespace) error) {
 }
 
 func readArrival(conn *net.UnixConn) (a arrival, _ namespace, _ error) {
-	message := make([]byte, 1<<16)
+	message := make([]byte, 1<<17)
 	control := make([]byte, unix.CmsgSpace(4))
 	size, controlSize, _, _, err := conn.ReadMsgUnix(message, control)
 	if err != nil {

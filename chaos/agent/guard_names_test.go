@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/egress"
 )
 
 func query(t *testing.T, server, name string, kind dnsmessage.Type) []byte {
@@ -25,7 +26,7 @@ func query(t *testing.T, server, name string, kind dnsmessage.Type) []byte {
 }
 
 // outcome describes a resolution in a word, or with the outside name that the guard would report.
-func outcome(t *testing.T, r resolution, d *decoys) string {
+func outcome(t *testing.T, r resolution, monitor *egress.Monitor) string {
 	if r.passes {
 		return "passes"
 	}
@@ -35,25 +36,23 @@ func outcome(t *testing.T, r resolution, d *decoys) string {
 	}
 
 	switch {
-	case r.sought != "":
-		return "seeks " + r.sought
+	case monitor.Question().IsOpen():
+		return "seeks " + monitor.Question().Attempts[0].Host
 	case m.RCode == dnsmessage.RCodeNameError:
 		return "nxdomain"
 	case len(m.Answers) == 0:
 		return "empty"
 	}
-	return "decoy for " + d.nameAt(address(m.Answers[0]))
+	monitor.Blocked("api", netip.AddrPortFrom(address(m.Answers[0]), 80))
+	return "decoy for " + monitor.Question().Attempts[0].Host
 }
 
 func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 	const docker, podman, peer, upstream = "127.0.0.11", "10.1.0.1", "10.1.0.9", "192.0.2.53"
 	config := containers.Guard{Subnets: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24")}, Gateways: []netip.Addr{netip.MustParseAddr(podman)},
-		Networks: []string{"copy_default", "copy_backEnd"}, Names: []string{"db", "app", "api.shop.test"}, Generated: []string{`shop-db-\d+`}}
-	own, err := ownNames(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	names := newLookups(config, own, "nameserver 127.0.0.11\nnameserver 10.1.0.1\nsearch dns.podman Corp.Example.\n", new(decoys))
+		OwnNames: []string{"db", "app", `api\.shop\.test`, `shop-db-\d+`, `.*\.copy_default`, `.*\.copy_backend`},
+		Allowed:  []egress.Destination{{Host: "pay", Port: 443}}}
+	container := arrival{Hostname: "app.own.example", ResolvConf: "nameserver 127.0.0.11\nnameserver 10.1.0.1\nsearch dns.podman Corp.Example.\n"}
 
 	const a, aaaa, srv, txt, ptr = dnsmessage.TypeA, dnsmessage.TypeAAAA, dnsmessage.TypeSRV, dnsmessage.TypeTXT, dnsmessage.TypePTR
 	for _, c := range []struct {
@@ -70,7 +69,9 @@ func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 		{docker, "_grpclb._tcp.db", srv, "passes"},
 		{peer, "web.service.consul", a, "passes"},
 		{"127.0.0.1", "web.service.consul", a, "passes"},
+		{upstream, "pay.corp.example", a, "passes"},
 		{upstream, "db", a, "nxdomain"},
+		{upstream, "db.own.example", a, "nxdomain"},
 		{upstream, "db.corp.example", a, "nxdomain"},
 		{upstream, "api.shop.test.corp.example", a, "nxdomain"},
 		{upstream, "1.2.0.192.in-addr.arpa", ptr, "nxdomain"},
@@ -88,7 +89,8 @@ func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 		{docker, "_grpc_config.db.example", txt, "empty"},
 		{docker, "_mongodb._tcp.db.example", srv, "seeks db.example"},
 	} {
-		if got := outcome(t, names.resolve(query(t, c.server, c.name, c.kind)), names.decoys); got != c.want {
+		names := newLookups(config, egress.NewMonitor(config.Rules), container)
+		if got := outcome(t, names.resolve(query(t, c.server, c.name, c.kind)), names.monitor); got != c.want {
 			t.Errorf("%v %s at %s: got %q, want %q", c.kind, c.name, c.server, got, c.want)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"sync/atomic"
 
-	"github.com/florianl/go-nfqueue/v2"
 	"github.com/mdlayher/netlink"
 	rawsocket "github.com/mdlayher/socket"
 	"golang.org/x/sys/unix"
@@ -19,55 +18,73 @@ import (
 	"raftlab/internal/backend/rules"
 )
 
-// packetQueue gets packets from the kernel in one network namespace, and delivers those of the agent there. It speaks nfnetlink_queue
-// itself, because go-nfqueue allocates a buffer for each packet.
+// packetQueue gets packets from the kernel in one network namespace, and delivers those of the agent there.
+//
+// It speaks nfnetlink_queue itself, because the tap sees every TCP packet of an application, and misses those that it is too slow for. In
+// an echo over loopback that accepts each packet, go-nfqueue 2.1.0 took 28 µs of CPU time and 62 allocations per packet of 100 bytes, and
+// this type 19 µs and 27. With 16 kB, they took 142 µs and 71 µs (medians of three runs of 20,000 packets).
 type packetQueue struct {
 	number     uint16
 	conn       *netlink.Conn
-	ipv4, ipv6 *rawsocket.Conn // raw sockets; ipv6 is nil on a kernel without it
+	ipv4, ipv6 *rawsocket.Conn // see enableInjection; ipv6 is nil on a kernel without it
 	closed     atomic.Bool
 }
 
 // queued is a packet in the queue of the kernel.
 type queued struct {
-	id     uint32
-	packet []byte
+	id        uint32
+	hook      uint8 // such as unix.NF_INET_LOCAL_IN
+	mark      uint32
+	packet    []byte
+	truncated bool // the packet is longer than a netlink attribute can be
 }
 
-// The numbers of include/uapi/linux/netfilter/nfnetlink_queue.h.
+// The numbers of include/uapi/linux/netfilter.h, and of netfilter/nfnetlink_queue.h.
 const (
+	nfDrop, nfAccept = 0, 1
+
 	nfqnlMsgPacket, nfqnlMsgVerdict, nfqnlMsgConfig = 0, 1, 2
-	nfqnlCfgCmdBind                                 = 1
+	nfqnlCfgCmdBind, nfqnlCopyPacket                = 1, 2
 
 	nfqaCfgCmd, nfqaCfgParams, nfqaCfgQueueMaxLen, nfqaCfgMask, nfqaCfgFlags = 1, 2, 3, 4, 5
 
-	nfqaPacketHdr, nfqaVerdictHdr, nfqaPayload, nfqaCapLen = 1, 2, 10, 13
+	nfqaPacketHdr, nfqaVerdictHdr, nfqaMark, nfqaPayload, nfqaCapLen = 1, 2, 3, 10, 13
 )
 
-const queueLength = 1 << 16 // packets; further ones pass unseen
+// The flags of a queue.
+const (
+	failOpen  = 1 << 0 // a full queue lets packets pass unseen, instead of dropping them
+	keepLarge = 1 << 2 // NFQA_CFG_F_GSO: the kernel doesn't split the large packets of a virtual device
+)
 
-// openQueue opens a queue in the namespace of the calling thread. The packets that it injects get a mark.
-func openQueue(number uint16, mark int) (*packetQueue, error) {
-	ipv4, err := openRaw(unix.AF_INET, mark)
-	if err != nil {
-		return nil, fmt.Errorf("open a raw socket, which needs the capability NET_RAW: %w", err)
-	}
+// socketBuffer is the size of the buffer for packets that the agent has not read yet. A queue is full when this is.
+const socketBuffer = 16 << 20
+
+// openQueue opens a queue in the namespace of the calling thread. At most `length` packets can wait for their verdicts.
+func openQueue(number uint16, length, flags uint32) (*packetQueue, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
-		ipv4.Close()
 		return nil, fmt.Errorf("open netlink: %w", rules.Explain(err))
 	}
 
-	q := &packetQueue{number: number, conn: conn, ipv4: ipv4}
-	q.ipv6, _ = openRaw(unix.AF_INET6, mark)
+	q := &packetQueue{number: number, conn: conn}
 	if err = conn.SetReadBuffer(socketBuffer); err == nil {
-		err = q.bind()
+		err = q.bind(length, flags)
 	}
 	if err != nil {
 		q.close()
-		return nil, fmt.Errorf("bind a netfilter queue, which needs the capability NET_ADMIN and nfnetlink_queue in the kernel: %w", err)
+		return nil, fmt.Errorf("bind a netfilter queue, which needs nfnetlink_queue in the kernel: %w", rules.Explain(err))
 	}
 	return q, nil
+}
+
+// enableInjection opens the raw sockets of `inject` in the namespace of the calling thread. Their packets get a mark.
+func (q *packetQueue) enableInjection(mark int) (err error) {
+	if q.ipv4, err = openRaw(unix.AF_INET, mark); err != nil {
+		return fmt.Errorf("%w: open a raw socket, which needs the capability NET_RAW: %w", errUnsupported, err)
+	}
+	q.ipv6, _ = openRaw(unix.AF_INET6, mark)
+	return nil
 }
 
 // openRaw returns a socket that sends whole IP packets, and receives none.
@@ -79,15 +96,13 @@ func openRaw(family, mark int) (*rawsocket.Conn, error) {
 	return raw, raw.SetsockoptInt(unix.SOL_SOCKET, unix.SO_MARK, mark)
 }
 
-// bind takes a queue that lets packets pass when it is full, and that does not split the large packets of a virtual device.
-func (q *packetQueue) bind() error {
-	flags := binary.BigEndian.AppendUint32(nil, nfqueue.NfQaCfgFlagFailOpen|nfqueue.NfQaCfgFlagGSO)
+func (q *packetQueue) bind(length, flags uint32) error {
 	_, err := q.conn.Execute(netfilterMessage(unix.NFNL_SUBSYS_QUEUE<<8|nfqnlMsgConfig, netlink.Acknowledge, unix.AF_UNSPEC, q.number,
 		netlink.Attribute{Type: nfqaCfgCmd, Data: []byte{nfqnlCfgCmdBind, 0, 0, 0}},
-		netlink.Attribute{Type: nfqaCfgParams, Data: append(binary.BigEndian.AppendUint32(nil, 0xffff), nfqueue.NfQnlCopyPacket)},
-		netlink.Attribute{Type: nfqaCfgQueueMaxLen, Data: binary.BigEndian.AppendUint32(nil, queueLength)},
-		netlink.Attribute{Type: nfqaCfgMask, Data: flags},
-		netlink.Attribute{Type: nfqaCfgFlags, Data: flags}))
+		netlink.Attribute{Type: nfqaCfgParams, Data: append(binary.BigEndian.AppendUint32(nil, 0xffff), nfqnlCopyPacket)},
+		netlink.Attribute{Type: nfqaCfgQueueMaxLen, Data: binary.BigEndian.AppendUint32(nil, length)},
+		netlink.Attribute{Type: nfqaCfgMask, Data: binary.BigEndian.AppendUint32(nil, flags)},
+		netlink.Attribute{Type: nfqaCfgFlags, Data: binary.BigEndian.AppendUint32(nil, flags)}))
 	return err
 }
 
@@ -102,9 +117,10 @@ func netfilterMessage(kind netlink.HeaderType, flags netlink.HeaderFlags, family
 func (q *packetQueue) close() {
 	q.closed.Store(true)
 	q.conn.Close()
-	q.ipv4.Close()
-	if q.ipv6 != nil {
-		q.ipv6.Close()
+	for _, raw := range []*rawsocket.Conn{q.ipv4, q.ipv6} {
+		if raw != nil {
+			raw.Close()
+		}
 	}
 }
 
@@ -122,7 +138,7 @@ func (q *packetQueue) receive(take func(queued)) error {
 		})
 		if err = cmp.Or(err, failed); err == nil {
 			err = q.dispatch(buffer[:size], take)
-		} else if errors.Is(err, unix.ENOBUFS) { // packets have passed unseen
+		} else if errors.Is(err, unix.ENOBUFS) { // the queue was full
 			err = nil
 		}
 	}
@@ -144,7 +160,7 @@ func (q *packetQueue) dispatch(message []byte, take func(queued)) error {
 	return err
 }
 
-// parseQueued copies the packet. It leaves out one that the kernel has cut short, so that it passes unseen.
+// parseQueued copies the packet.
 func parseQueued(message []byte) (p queued, err error) {
 	const nfgenmsg = 4 // bytes
 	attributes, err := netlink.NewAttributeDecoder(message[nfgenmsg:])
@@ -152,41 +168,51 @@ func parseQueued(message []byte) (p queued, err error) {
 		return p, err
 	}
 
-	cut := false
 	for attributes.Next() {
-		switch value := attributes.Bytes(); attributes.Type() {
-		case nfqaPacketHdr:
-			p.id = binary.BigEndian.Uint32(value)
+		switch attributes.Type() {
+		case nfqaPacketHdr: // the id, the protocol of the link layer, and the hook
+			header := attributes.Bytes()
+			p.id = binary.BigEndian.Uint32(header)
+			p.hook = header[6]
+		case nfqaMark:
+			p.mark = binary.BigEndian.Uint32(attributes.Bytes())
 		case nfqaPayload:
-			p.packet = value
+			p.packet = attributes.Bytes()
 		case nfqaCapLen:
-			cut = true
+			p.truncated = true
 		}
-	}
-	if cut {
-		p.packet = nil
 	}
 	return p, attributes.Err()
 }
 
-// decide ignores an error, because `receive` reports a broken socket.
+// decide lets a packet pass, or drops it.
 func (q *packetQueue) decide(id uint32, pass bool) {
-	verdict := []byte{0, 0, 0, nfqueue.NfDrop}
 	if pass {
-		verdict[3] = nfqueue.NfAccept
+		q.sendVerdict(id, nfAccept)
+	} else {
+		q.sendVerdict(id, nfDrop)
 	}
-	q.conn.Send(netfilterMessage(unix.NFNL_SUBSYS_QUEUE<<8|nfqnlMsgVerdict, 0, unix.AF_UNSPEC, q.number,
-		netlink.Attribute{Type: nfqaVerdictHdr, Data: binary.BigEndian.AppendUint32(verdict, id)}))
 }
 
-// inject delivers an IP packet to an address of the queue's namespace. After an error, the packet is lost, as any packet can be.
-func (q *packetQueue) inject(packet []byte) {
+// replace lets another packet pass in place of a queued one.
+func (q *packetQueue) replace(id uint32, packet []byte) {
+	q.sendVerdict(id, nfAccept, netlink.Attribute{Type: nfqaPayload, Data: packet})
+}
+
+// sendVerdict ignores an error, because `receive` reports a broken socket. The kernel handles a verdict within the call that sends it
+// (netlink_unicast_kernel), so this never waits for room.
+func (q *packetQueue) sendVerdict(id uint32, verdict byte, more ...netlink.Attribute) {
+	header := netlink.Attribute{Type: nfqaVerdictHdr, Data: binary.BigEndian.AppendUint32([]byte{0, 0, 0, verdict}, id)}
+	q.conn.Send(netfilterMessage(unix.NFNL_SUBSYS_QUEUE<<8|nfqnlMsgVerdict, 0, unix.AF_UNSPEC, q.number, append(more, header)...))
+}
+
+// inject sends an IP packet in the queue's namespace, and reports whether the kernel has taken it.
+func (q *packetQueue) inject(packet []byte) bool {
 	to := destination(packet)
 	if to.Is4() {
-		q.ipv4.Sendto(context.Background(), packet, 0, &unix.SockaddrInet4{Addr: to.As4()})
-	} else if q.ipv6 != nil {
-		q.ipv6.Sendto(context.Background(), packet, 0, &unix.SockaddrInet6{Addr: to.As16()})
+		return q.ipv4 != nil && q.ipv4.Sendto(context.Background(), packet, 0, &unix.SockaddrInet4{Addr: to.As4()}) == nil
 	}
+	return q.ipv6 != nil && q.ipv6.Sendto(context.Background(), packet, 0, &unix.SockaddrInet6{Addr: to.As16()}) == nil
 }
 
 // addressFields returns the offset of an IP packet's source, which its destination follows, their size, and the length of the header.
@@ -197,12 +223,7 @@ func addressFields(packet []byte) (source, size, header int) {
 	return 8, 16, 40
 }
 
-// destination returns the zero value for a packet that parseQueued has left out.
 func destination(packet []byte) netip.Addr {
-	if len(packet) == 0 {
-		return netip.Addr{}
-	}
-	source, size, _ := addressFields(packet)
-	to, _ := netip.AddrFromSlice(packet[source+size : source+2*size])
+	_, to := addresses(packet)
 	return to
 }

@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/florianl/go-nfqueue/v2"
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/net/dns/dnsmessage"
@@ -67,8 +65,7 @@ type Passed struct {
 // rules and exits. If the lab is killed, the kernel closes stdin.
 type shaper struct {
 	Shape
-	queue *nfqueue.Nfqueue
-	raw   map[byte]int // by version of IP: socket for duplicates and resets
+	queue *packetQueue
 	began time.Time
 	ended chan struct{} // closed at the end of stdin
 
@@ -101,57 +98,36 @@ type held struct {
 }
 
 const (
-	laneMax = 1 << 14 // maximum number of waiting packets in a lane; the shaper drops further packets
-	// socketBuffer is the size of the buffer for packets that the shaper has not read yet. The kernel drops the packets that do not fit.
-	socketBuffer = 16 << 20
+	laneMax           = 1 << 14 // maximum number of waiting packets in a lane; the shaper drops further packets
+	shaperQueueLength = 1 << 20 // of all lanes
 	// copyMark marks duplicates and resets, so that the shaper does not process them again.
 	copyMark = 0x7261
 )
 
 // runShape prints "ready" when its rules are active. Then it answers each line of stdin with the counters.
 func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
-	sh := &shaper{Shape: s, raw: map[byte]int{}, began: time.Now().Add(-s.Age), ended: make(chan struct{}),
+	sh := &shaper{Shape: s, began: time.Now().Add(-s.Age), ended: make(chan struct{}),
 		passed: make([]Passed, len(s.Drops)), lanes: make([]lane, len(s.Drops))}
-	answer := func(packet []byte) { sh.inject(packet) } // after a lost reset, the sender repeats its data and gets another one
+	answer := func(packet []byte) { sh.queue.inject(packet) } // after a lost reset, the sender repeats its data and gets another one
 	sh.broken = breaker{reset: s.Reset, endAfter: s.EndAfter, answer: answer, streams: map[[2]netip.AddrPort]*stream{}}
 
+	if sh.queue, err = openQueue(uint16(s.Number), shaperQueueLength, 0); err != nil {
+		return err
+	}
+	defer sh.queue.close()
 	if s.Duplicate > 0 || s.Reset > 0 || s.EndAfter > 0 {
-		for version, family := range map[byte]int{4: unix.AF_INET, 6: unix.AF_INET6} {
-			fd, err := rawSocket(family)
-			if errors.Is(err, unix.EAFNOSUPPORT) {
-				continue // this kernel has no IPv6
-			}
-			if err != nil {
-				return err
-			}
-			defer unix.Close(fd)
-			sh.raw[version] = fd
+		if err := sh.queue.enableInjection(copyMark); err != nil {
+			return err
 		}
 	}
 
-	// No WriteTimeout: go-nfqueue sets the deadline before each write, so on a full machine it can pass first, and the packet is lost.
-	// The kernel handles a verdict within the call that sends it (netlink_unicast_kernel), so the write never waits for room.
-	sh.queue, err = nfqueue.Open(&nfqueue.Config{NfQueue: uint16(s.Number), MaxPacketLen: 0xffff, MaxQueueLen: 1 << 20,
-		Copymode: nfqueue.NfQnlCopyPacket})
-	if err != nil {
-		return fmt.Errorf("open queue: %w", rules.Explain(err))
-	}
-	defer sh.queue.Close()
-	if err := sh.queue.Con.SetReadBuffer(socketBuffer); err != nil {
-		return fmt.Errorf("enlarge the buffer of the queue: %w", err)
-	}
-
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	var lanes sync.WaitGroup
 	for i, d := range s.Drops {
 		sh.passed[i].Drop = d
 		sh.lanes[i].waiting = make(chan held, laneMax)
 		lanes.Go(func() { sh.release(i) })
 	}
-	if err := sh.queue.RegisterWithErrorFunc(ctx, sh.take, func(error) int { return 0 }); err != nil {
-		return fmt.Errorf("bind queue: %w", rules.Explain(err))
-	}
+	go sh.queue.receive(sh.take) // after an error, the counters show that the fault has had no effect
 
 	conn, err := nftables.New()
 	if err != nil {
@@ -194,28 +170,22 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 func shapeTable(number int) string { return fmt.Sprintf("%s-shape-%d", rules.TableName, number) }
 
 // take decides what happens to a packet. Only one goroutine calls take.
-func (s *shaper) take(a nfqueue.Attribute) int {
+func (s *shaper) take(q queued) {
 	now := time.Now()
-	if a.PacketID == nil {
-		return 0
-	}
-	missed := uint64(*a.PacketID - s.lastID - 1) // the kernel also numbers the packets that it dropped because the buffer was full
-	s.lastID = *a.PacketID
+	missed := uint64(q.id - s.lastID - 1) // the kernel also numbers the packets that it dropped because the buffer was full
+	s.lastID = q.id
 
-	if a.Mark != nil && *a.Mark == s.probeMark() && a.Payload != nil {
-		s.takeProbe(*a.PacketID, *a.Payload)
-		return 0
+	if q.mark == s.probeMark() {
+		s.takeProbe(q.id, q.packet)
+		return
 	}
 
-	i := -1
-	if a.Payload != nil && a.Hook != nil {
-		i = s.find(*a.Payload, *a.Hook)
-	}
+	i := s.find(q.packet, q.hook)
 	var answer dnsmessage.Message
 	begins := 0
 	if i >= 0 && len(s.names) > 0 {
 		var ok bool
-		if answer, begins, ok = s.parse(*a.Payload); !ok {
+		if answer, begins, ok = s.parse(q.packet); !ok {
 			i = -1
 		}
 	}
@@ -223,54 +193,53 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i < 0 || s.over {
-		s.queue.SetVerdict(*a.PacketID, nfqueue.NfAccept)
-		return 0
+		s.queue.decide(q.id, true)
+		return
 	}
 	p, l := &s.passed[i], &s.lanes[i]
 	p.Overflowed += missed
 	if len(l.waiting) == laneMax {
 		p.Overflowed++
-		s.queue.SetVerdict(*a.PacketID, nfqueue.NfDrop)
-		return 0
+		s.queue.decide(q.id, false)
+		return
 	}
 
-	size := len(*a.Payload)
+	size := len(q.packet)
 	p.Packets++
 	p.Bytes += uint64(size)
 	if rand.Float64() < s.Loss {
 		p.Lost++
-		s.queue.SetVerdict(*a.PacketID, nfqueue.NfDrop)
-		return 0
+		s.queue.decide(q.id, false)
+		return
 	}
 
-	h := held{id: *a.PacketID, came: now, leaves: now}
+	h := held{id: q.id, came: now, leaves: now}
 	if s.Reset > 0 || s.EndAfter > 0 {
 		var drop bool
-		if h.sent, drop = s.broken.breaks(*a.Payload, p); drop {
-			s.queue.SetVerdict(*a.PacketID, nfqueue.NfDrop)
-			return 0
+		if h.sent, drop = s.broken.breaks(q.packet, p); drop {
+			s.queue.decide(q.id, false)
+			return
 		}
 	}
 	if begins > 0 {
-		if h.sent = s.change(*a.Payload, answer, begins); h.sent != nil {
+		if h.sent = s.change(q.packet, answer, begins); h.sent != nil {
 			p.Changed++
 		}
 	}
 
 	if s.Duplicate > 0 && p.Direction == rules.Out && p.Peer.Is4() && rand.Float64() < s.Duplicate {
-		h.copied = slices.Clone(*a.Payload)
+		h.copied = slices.Clone(q.packet)
 	}
 	if s.Reorder > 0 && l.held > 0 && rand.Float64() < s.Reorder {
 		p.Reordered++
 		p.Released++
 		s.send(h, p)
-		return 0
+		return
 	}
 
 	h.leaves = s.departure(l, now, size)
 	l.held++
 	l.waiting <- h
-	return 0
 }
 
 // departure reserves the time at which a packet of this size leaves its lane. It never leaves before an earlier packet.
@@ -355,41 +324,17 @@ func (s *shaper) release(i int) {
 func (s *shaper) send(h held, p *Passed) {
 	switch {
 	case h.sent == nil:
-		s.queue.SetVerdict(h.id, nfqueue.NfAccept)
+		s.queue.decide(h.id, true)
 	case s.resends:
-		s.queue.SetVerdict(h.id, nfqueue.NfDrop)
-		s.inject(h.sent)
+		s.queue.decide(h.id, false)
+		s.queue.inject(h.sent)
 	default:
-		s.queue.SetVerdictWithOption(h.id, nfqueue.NfAccept, nfqueue.WithAlteredPacket(h.sent))
+		s.queue.replace(h.id, h.sent)
 	}
 
-	if h.copied != nil && s.inject(h.copied) {
+	if h.copied != nil && s.queue.inject(h.copied) {
 		p.Duplicated++
 	}
-}
-
-// inject sends an IP packet of the lab, and reports whether the kernel has taken it.
-func (s *shaper) inject(packet []byte) bool {
-	_, to := addresses(packet)
-	var address unix.Sockaddr = &unix.SockaddrInet6{Addr: to.As16()}
-	if to.Is4() {
-		address = &unix.SockaddrInet4{Addr: to.As4()}
-	}
-	fd, ok := s.raw[packet[0]>>4]
-	return ok && unix.Sendto(fd, packet, 0, address) == nil
-}
-
-// rawSocket returns a socket for complete IP packets.
-func rawSocket(family int) (int, error) {
-	fd, err := unix.Socket(family, unix.SOCK_RAW, unix.IPPROTO_RAW)
-	if err == nil {
-		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, copyMark)
-	}
-	if err != nil {
-		return -1, fmt.Errorf("open a socket for packets of the lab: %w: the sidecar container needs the capability NET_RAW: %w",
-			rules.Explain(err), errUnsupported)
-	}
-	return fd, nil
 }
 
 // addQueues adds one rule for each peer and direction, or two if a port is given. The rule puts packets into the queue, but not those that

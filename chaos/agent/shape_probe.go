@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/florianl/go-nfqueue/v2"
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -100,11 +99,11 @@ func (s *shaper) takeProbe(id uint32, packet []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.probed {
-		s.queue.SetVerdict(id, nfqueue.NfAccept)
+		s.queue.decide(id, true)
 		return
 	}
 
 	s.probed = true
 	changed := sealDatagram(slices.Clone(packet[:len(packet)-1]), len(packet)-len(probeText)-udpHeader)
-	s.queue.SetVerdictWithOption(id, nfqueue.NfAccept, nfqueue.WithAlteredPacket(changed))
+	s.queue.replace(id, changed)
 }

@@ -65,7 +65,10 @@ func (t *tappedNetwork) admit(n namespace) error {
 		if addresses, err = globalAddresses(); err != nil {
 			return err
 		}
-		if queue, err = openQueue(tapQueue, 0); err != nil {
+		if queue, err = openQueue(tapQueue, queueLength, failOpen|keepLarge); err != nil {
+			return err
+		}
+		if err = queue.enableInjection(0); err != nil {
 			return err
 		}
 		return addTapRules(slices.ContainsFunc(addresses, netip.Addr.Is6))
@@ -120,11 +123,11 @@ func addTapRules(hasIPv6 bool) error {
 	return rules.Explain(rules.Add(&nftables.Conn{}, tapTable, tapPriority, leaving, nil, match, rules.Queue(tapQueue, true)))
 }
 
-// take shows the tracker only the packets between containers of the copy, and none to the lab's clients.
+// take shows the tracker only the packets between containers of the copy, and none to the lab's clients. A truncated one passes unseen.
 func (t *tappedNetwork) take(from *packetQueue, p queued) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.owners[destination(p.packet)] == nil {
+	if p.truncated || t.owners[destination(p.packet)] == nil {
 		from.decide(p.id, true)
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"raftlab/internal/backend/hiddenenv"
 	"raftlab/internal/disk/diskfault"
 )
 
@@ -23,8 +24,11 @@ func (o options) command() *exec.Cmd {
 	if len(o.volumes) > 0 {
 		// The working directory or the program may be on the disk, which this process cannot serve reliably between vfork and exec.
 		cmd = exec.Command("/proc/self/exe", append([]string{"disk-as", o.user}, o.program...)...)
-	} else if o.uid >= 0 {
-		attributes.Credential = &syscall.Credential{Uid: uint32(o.uid), Gid: uint32(max(o.gid, 0))}
+	} else {
+		cmd.Env = hiddenenv.Restored()
+		if o.uid >= 0 {
+			attributes.Credential = &syscall.Credential{Uid: uint32(o.uid), Gid: uint32(max(o.gid, 0))}
+		}
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = os.Stdin, os.Stdout, os.Stderr, attributes
 	return cmd
@@ -49,7 +53,7 @@ func become(args []string) (exit int, err error) {
 	if err != nil && !errors.Is(err, exec.ErrDot) {
 		return 127, fmt.Errorf("disk: %w", err)
 	}
-	return 126, fmt.Errorf("disk: start %s: %w", path, syscall.Exec(path, args[1:], os.Environ()))
+	return 126, fmt.Errorf("disk: start %s: %w", path, syscall.Exec(path, args[1:], hiddenenv.Restored()))
 }
 
 // changeUser sets the ids, the groups and HOME as Docker does for the USER of an image (GetExecUser in github.com/moby/sys/user).

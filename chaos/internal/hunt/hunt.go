@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/logs"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/harness/control"
@@ -227,6 +228,8 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && o.silentNode() != "": // the same
 	case o.Obstacle == record.WrongDescription:
 		return o, control.Refusal(o.Reason + "; see " + o.Dir)
+	case o.Verdict != verdict.Pass && declare.Blocked(o.Undeclared).IsOpen():
+		return o, control.WithBlocked(fmt.Errorf("%s; see %s", o.Reason, o.Dir), declare.Blocked(o.Undeclared))
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
 	case o.Verdict != verdict.Pass:

@@ -10,11 +10,17 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/harness/control"
 )
 
 func withQuestion(r *record.Record) {
 	r.Question = &control.Question{Why: "status 200 maybe", Unknown: []string{"'put 200 !=OK'"}}
+}
+
+func withBlockedAttempt(r *record.Record) {
+	r.Blocked.Attempts = []egress.Attempt{{Service: "n1", Host: "db.example", Port: 5432}}
 }
 
 func withExitOfService(r *record.Record) {
@@ -56,19 +62,16 @@ func TestTheExitOfAServiceIsShownAndPassesWithThePrintedLine(t *testing.T) {
 	}
 }
 
-func TestABlockedAttemptComesAfterAViolationButExplainsAnExit(t *testing.T) {
-	const attempt = "the lab blocked a connection"
-	block := func(r *record.Record) { r.Failed = record.Failures{Run: attempt, Blocked: true} }
-
+func TestABlockedAttemptComesAfterAViolationButMayExplainAnExit(t *testing.T) {
 	for name, want := range map[string]verdict.Verdict{
 		"classic-local-read":    verdict.Fail,
-		"exit-declared-excused": verdict.Environment,
-		"exit-kill-fails":       verdict.Environment,
+		"exit-declared-excused": verdict.Unknown,
+		"exit-kill-fails":       verdict.Unknown,
 	} {
-		got := Run(t.Context(), savedRecord(t, name, block))
-		isShown := slices.ContainsFunc(got.Checks, func(c verdict.Check) bool { return c.Verdict == verdict.Environment && c.Reason == attempt })
-		if got.Verdict != want || got.ExitCode != verdict.ExitCode(want) || !isShown {
-			t.Errorf("%s: got %s with the exit code %d, and the attempt is shown: %t; %s", name, got.Verdict, got.ExitCode, isShown, got.Reason)
+		got := Run(t.Context(), savedRecord(t, name, withBlockedAttempt))
+		asks := slices.ContainsFunc(got.Undeclared, func(m declare.Missing) bool { return m.Line() == "optional-destinations: db.example:5432" })
+		if got.Verdict != want || got.ExitCode != verdict.ExitCode(want) || !asks {
+			t.Errorf("%s: got %s with the exit code %d, which lacks %+v; %s", name, got.Verdict, got.ExitCode, got.Undeclared, got.Reason)
 		}
 	}
 }

@@ -145,7 +145,7 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 		"  client: client\n  until: list":                         "pass --until on the command line",
 		"  client: client\n  paralel: 2":                          `unknown field "paralel"; as a field name`,
 		"  client: client\n  varaints: {a: {keys: 4}}":            `unknown field "varaints"; did you mean variants?`,
-		"  client: client\n  settings: {}":                        "use about, prepare, environment, http, grpc, commands, setup, load, always, eventually, host-access, alternatives, variants, or the name of a flag of `raftlab run`, such as client or nodes",
+		"  client: client\n  settings: {}":                        "use about, prepare, environment, http, grpc, commands, setup, load, always, eventually, host-access, optional-destinations, alternatives, variants, or the name of a flag of `raftlab run`, such as client or nodes",
 		"  client: client\n  variants: {a: {enviroment: {A: b}}}": `unknown field "enviroment"; did you mean environment?`,
 		"  client: client\n  port: http":                          `"http" is neither a port nor a per-node port`,
 		"  client: client\n  workload: x":                         "--workload",

@@ -51,7 +51,8 @@ func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
 			Args: []string{"/bin/mydb", "-v"}, WorkDir: "/work", Files: map[string][]byte{}},
 	}
 	p := planned(t, "no-faults --backend virtual --system "+dir)
-	if diff := cmp.Diff(want, p.virtual.lab.Machines, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
+	if diff := cmp.Diff(want, p.virtual.lab.Machines, cmpopts.EquateComparable(netip.Addr{}),
+		cmpopts.IgnoreFields(machine.Machine{}, "DNSNames")); diff != "" {
 		t.Error(diff)
 	}
 	if again := p.Invocation().Command(); !strings.HasSuffix(again, " --backend virtual") {

@@ -39,6 +39,7 @@ func (v *virtualNodes) read(pr *userProject, built map[string]images.Image) erro
 	v.lab.Machines = result.Machines
 	v.lab.Twins = result.Twins
 	v.lab.Subnet = result.Subnet
+	v.lab.Egress = &result.Egress
 	v.lab.Limits = result.Limits
 	v.leftOut = result.LeftOut
 	v.imaged = result.Imaged

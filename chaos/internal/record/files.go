@@ -54,6 +54,7 @@ func ReadMeasurements(dir string) (Record, error) {
 	if saved.IsOld() {
 		saved.upgrade(readFormer(dir, recordFile))
 	}
+	saved.upgradeStopped()
 	return saved.Record, nil
 }
 

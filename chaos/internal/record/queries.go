@@ -61,7 +61,7 @@ func (r *Record) KnowsLeader() bool {
 func (r *Record) IsCalm() bool { return len(r.Planned) == 0 && len(r.Faults) == 0 }
 
 // BrokeOff reports whether the lab could not finish the run. A blocked attempt only ends it early, like an interrupt.
-func (r *Record) BrokeOff() bool { return r.Failed.Run != "" && !r.Failed.Blocked }
+func (r *Record) BrokeOff() bool { return r.Failed.Run != "" }
 
 // NodeBound is the time that a single node has to get back to work.
 func (r *Record) NodeBound() time.Duration { return max(r.Bounds.Converge, r.Bounds.Client) }

@@ -38,6 +38,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
@@ -132,6 +133,8 @@ type Record struct {
 
 	// Question is nil unless the nodes have given replies whose meaning is not declared.
 	Question *control.Question `json:"question,omitempty"`
+	// Blocked has the undeclared attempts to leave the private copy.
+	Blocked egress.Question `json:"blocked,omitzero"`
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
@@ -152,9 +155,8 @@ type Failures struct {
 
 	// OfNodes means that Run is about nodes that did not form a cluster, although the lab and the client program worked.
 	OfNodes bool `json:"of_nodes,omitempty"`
-	// Blocked means that the run stopped because something tried to connect out of the private copy of the project, and had worked until
-	// then. Run has the details.
-	Blocked bool `json:"blocked,omitempty"`
+	// StoppedByGuard is only in the files of 0.4.0: see upgradeStopped.
+	StoppedByGuard bool `json:"blocked,omitempty"`
 }
 
 // Healed describes the nodes after the last heal.

@@ -73,6 +73,15 @@ func (r *Record) upgrade(old former) {
 	}
 }
 
+// upgradeStopped keeps the verdict of a run that 0.4.0 stopped at its first blocked connection. Such a run broke off, unless it had proven
+// a violation by then.
+func (r *Record) upgradeStopped() {
+	if r.Failed.StoppedByGuard && r.Verdict == linearizability.Fail {
+		r.Failed.Run = ""
+		r.Interrupted = true
+	}
+}
+
 // PartsFromEvents returns the parts of a chain of b8737008 or earlier, which has only notes of its faults and commands. Each event is the
 // evidence of its fault.
 func PartsFromEvents(whole fault.Record) (parts []fault.Record) {

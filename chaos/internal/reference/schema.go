@@ -49,6 +49,8 @@ var ownForms = map[string]schema{
 	"host-access":  anyOf(single, listOf(single)),
 	"alternatives": byName(listOf(single)),
 	"variants":     byName(reference("variant")),
+
+	"optional-destinations": anyOf(single, listOf(single)),
 }
 
 func httpForm() schema {
@@ -95,7 +97,7 @@ func schemaText() (string, error) {
 		"properties": schema{"x-raftlab": reference("section")},
 		"definitions": schema{
 			"section":           byName(false).with("properties", fields),
-			"variant":           schema{"allOf": []schema{reference("section")}, "properties": schema{"variants": false, xraftlab.HostAccess: false}},
+			"variant":           schema{"allOf": []schema{reference("section")}, "properties": schema{"variants": false, xraftlab.HostAccess: false, xraftlab.OptionalDestinations: false}},
 			"command":           anyOf(schema{"type": "string"}, listOf(single).with("minItems", 1)),
 			"serviceAndCommand": schema{"type": "object", "additionalProperties": reference("command"), "minProperties": 1, "maxProperties": 1},
 		},

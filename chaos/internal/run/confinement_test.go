@@ -9,22 +9,25 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/harness/control"
+	"raftlab/internal/backend/egress"
 )
 
+// escaping always has a blocked attempt.
 type escaping struct {
 	harness.Cluster
-	tried atomic.Bool
+	unguarded atomic.Bool
 }
 
-func (e *escaping) Blocked(context.Context) error {
-	if e.tried.Load() {
-		return control.ErrOption
+var errUnguarded = errors.New("the guard doesn't answer")
+
+func (e *escaping) Blocked(context.Context) (egress.Question, error) {
+	if e.unguarded.Load() {
+		return egress.Question{}, errUnguarded
 	}
-	return nil
+	return egress.Question{Attempts: []egress.Attempt{{Service: "api", Host: "db.example", Port: 5432}}}, nil
 }
 
-func TestABlockedAttemptEndsARunWithinASecond(t *testing.T) {
+func TestOnlyAFailureOfTheGuardEndsARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, abort := context.WithCancelCause(t.Context())
 		cluster := new(escaping)
@@ -33,12 +36,12 @@ func TestABlockedAttemptEndsARunWithinASecond(t *testing.T) {
 
 		time.Sleep(time.Hour)
 		if ctx.Err() != nil {
-			t.Fatal("the run has ended without an attempt")
+			t.Fatal("a blocked attempt has ended the run")
 		}
-		cluster.tried.Store(true)
+		cluster.unguarded.Store(true)
 		time.Sleep(time.Second)
-		if !errors.Is(context.Cause(ctx), control.ErrOption) || !errors.Is(c.end(ctx), control.ErrOption) {
-			t.Errorf("the run has the cause %v", context.Cause(ctx))
+		if _, err := c.end(ctx); ctx.Err() == nil || isInterrupted(ctx) || !errors.Is(err, errUnguarded) {
+			t.Errorf("the run has the cause %v, and the error %v", context.Cause(ctx), err)
 		}
 	})
 }

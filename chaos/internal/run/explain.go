@@ -18,10 +18,10 @@ import (
 // This file finds out why a run has ended. The error of a phase is often only a symptom: a wait times out because the client program has
 // died, or because the backend has broken down. It changes only the record.
 
-// isInterrupted reports whether the run was ended from outside, and not by a backend that cannot continue or has blocked a connection.
+// isInterrupted reports whether the run was ended from outside, and not by a backend that cannot continue or whose guard has failed.
 func isInterrupted(ctx context.Context) bool {
 	cause := context.Cause(ctx)
-	return cause != nil && !errors.Is(cause, machine.ErrAborted) && !errors.Is(cause, control.ErrOption)
+	return cause != nil && !errors.Is(cause, machine.ErrAborted) && !errors.As(cause, new(guardFailure))
 }
 
 // explain returns the best reason for the end of a run, or nil if the checks can give a verdict. It sets the fields of the record that
@@ -50,10 +50,18 @@ func (d *teardown) explain(ctx context.Context, r *record.Record, failed error) 
 		}
 	}
 
-	// A connection that tried to leave the cluster.
-	if err := d.guard.end(ctx); err != nil {
-		r.Failed.Blocked = failed == nil && errors.Is(err, control.ErrOption)
-		overrule(err, obstacleOf(err, r.Obstacle))
+	// The guard of a private copy, and the connections that it has blocked.
+	blocked, unguarded := d.guard.end(ctx)
+	if blocked.IsOpen() {
+		r.Blocked = blocked
+	}
+	if unguarded != nil {
+		overrule(unguarded, obstacleOf(unguarded, r.Obstacle))
+		return failed
+	}
+	if !r.Interrupted && r.Obstacle == "" && !refused(failed) {
+		failed = control.WithBlocked(failed, blocked)
+		r.Obstacle = obstacleOf(failed, "")
 	}
 
 	// The backend of virtual time.

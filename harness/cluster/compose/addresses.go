@@ -2,13 +2,16 @@ package compose
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // movedLimit explains why a system that stores the IP addresses of its members may not recover.
@@ -31,7 +34,13 @@ func (c *Cluster) Start(ctx context.Context, name string) error {
 	return err
 }
 
-// settle gives the created containers of a copy lasting addresses, and the names that they have in the user's project.
+// hasReplicas reports whether a service has several containers, whose own names no compose file can state.
+func hasReplicas(project *types.Project) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(project.Services)), func(s types.ServiceConfig) bool { return s.GetScale() > 1 })
+}
+
+// settle gives the created containers of a copy the names that they have in the user's project. Those of an application also get lasting
+// addresses.
 func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 	copied, err := c.loadCopy(ctx) // its subnets may have moved
 	if err != nil {
@@ -40,7 +49,7 @@ func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 
 	var networks []containers.Network
 	for _, name := range copied.NetworkNames() {
-		network := containers.Network{Name: c.project + "_" + name, Members: map[string]containers.Member{}}
+		network := containers.Network{Name: c.project + "_" + name, Lasting: c.options.Application, Members: map[string]containers.Member{}}
 		for _, pool := range copied.Networks[name].Ipam.Config {
 			subnet, _ := netip.ParsePrefix(pool.Subnet) // the engine has accepted it
 			network.Written = append(network.Written, subnet.Masked())
@@ -48,7 +57,7 @@ func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 		for _, service := range copied.Services {
 			settings, joins := service.Networks[name]
 			if joins && service.GetScale() > 0 {
-				network.Members[service.Name] = member(original, service.Name, settings)
+				network.Members[service.Name] = member(original, service.Name, name, settings)
 			}
 		}
 		if len(network.Members) > 0 {
@@ -59,10 +68,11 @@ func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 }
 
 // member returns the names and the written addresses of a service in a network. `settings` may be nil.
-func member(original *types.Project, service string, settings *types.ServiceNetworkConfig) containers.Member {
-	m := containers.Member{Aliases: []string{service}}
-	if original.Services[service].ContainerName == "" { // compose has hyphens in its default names, and docker-compose 1 underscores
-		m.Prefixes = []string{original.Name + "-" + service + "-", original.Name + "_" + service + "_"}
+func member(original *types.Project, service, network string, settings *types.ServiceNetworkConfig) containers.Member {
+	m := containers.Member{Aliases: []string{service}, Replicas: map[string][]string{}}
+	config := original.Services[service]
+	for number := 1; number <= config.GetScale(); number++ {
+		m.Replicas[strconv.Itoa(number)] = projectcopy.ReplicaNames(original, config, network, number)
 	}
 	if settings != nil {
 		m.Aliases = append(m.Aliases, settings.Aliases...)

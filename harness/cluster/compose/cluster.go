@@ -167,7 +167,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	}
 
 	if c.started && err == nil {
-		defer control.AbortIfBlocked(ctx, c, abort)()
+		defer control.AbortIfUnguarded(ctx, c, abort)()
 		tell(fixed("starting the containers and waiting for their depends_on conditions"))
 		c.ran = true
 		_, err = c.command.run(ctx, c.up...)
@@ -195,9 +195,8 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		err = cmp.Or(c.BeginLogs(ctx), docker.Record(ctx, nodes))
 	}
 	if err != nil {
-		if blocked := c.Blocked(ctx); errors.Is(blocked, control.ErrOption) { // the likely cause
-			err = blocked
-		}
+		blocked, unguarded := c.Blocked(ctx)
+		err = cmp.Or(unguarded, control.WithBlocked(err, blocked))
 		return nil, errors.Join(err, c.keepLogs(ctx, o), c.Close(ctx))
 	}
 
@@ -302,7 +301,8 @@ func (c *Cluster) createProject(ctx context.Context, o Options, nodes docker.Ado
 		}
 	}
 
-	if o.Application {
+	settles := o.Application || hasReplicas(private.project)
+	if settles {
 		tell(fixed("assigning the container addresses"))
 		if err := c.settle(ctx, private.project); err != nil {
 			return err
@@ -310,7 +310,7 @@ func (c *Cluster) createProject(ctx context.Context, o Options, nodes docker.Ado
 	}
 
 	c.up = []string{"--project-name", c.project, "up", "--detach"}
-	if o.Disks || o.Application {
+	if o.Disks || settles {
 		c.up = append(c.up, "--no-recreate")
 	}
 	if len(o.Spares) > 0 {

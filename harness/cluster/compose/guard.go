@@ -3,8 +3,8 @@ package compose
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 )
@@ -24,7 +25,7 @@ const (
 	gatesName  = "gates.yaml"
 )
 
-// guard is the docker.Guard of a copy, with what turns its reports into errors.
+// guard is the docker.Guard of a copy, with what the lab needs to read its reports.
 type guard struct {
 	*docker.Guard
 	access projectcopy.HostAccess
@@ -37,10 +38,8 @@ var _ control.Confined = (*Cluster)(nil)
 func (p *privateCopy) gates(hasTap bool) map[string][]string {
 	gates := map[string][]string{}
 	for _, service := range p.Services {
-		if name, isGuarded := p.access.GuardedAs(service); isGuarded {
-			gates[service] = containers.Gate(name)
-		} else if hasTap {
-			gates[service] = containers.Gate(containers.GateOpen)
+		if hasTap || p.access.IsGuarded(service) {
+			gates[service] = containers.Gate(service)
 		}
 	}
 	return gates
@@ -95,7 +94,8 @@ func gated(config types.ServiceConfig, image docker.Image, gate []string) object
 
 // startGuard must follow the last change of the networks, and precede the start of the first container.
 func (c *Cluster) startGuard(ctx context.Context, p *privateCopy, nodes docker.Adoption) error {
-	started, err := docker.StartGuard(ctx, nodes, c.project+"_"+gateVolume, projectcopy.Guard(p.project, p.keepsPorts()))
+	gated := slices.Collect(maps.Keys(p.gates(c.hasTap())))
+	started, err := docker.StartGuard(ctx, nodes, c.project+"_"+gateVolume, gated, p.access.Guard(p.keepsPorts()))
 	if err != nil {
 		return fmt.Errorf("compose: guard the copy: %w", err)
 	}
@@ -112,33 +112,31 @@ func (c *Cluster) startGuard(ctx context.Context, p *privateCopy, nodes docker.A
 func (c *Cluster) hasTap() bool { return c.options.Application && c.listener != nil }
 
 // Blocked implements control.Confined.
-func (c *Cluster) Blocked(ctx context.Context) error {
+func (c *Cluster) Blocked(ctx context.Context) (egress.Question, error) {
 	if c.guard == nil {
-		return nil
+		return egress.Question{}, nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	report, err := c.guard.Report(ctx)
 	if err != nil {
-		return fmt.Errorf("compose: the guard of the copy doesn't answer: %w", err)
+		return egress.Question{}, fmt.Errorf("compose: %w", err)
 	}
-	return c.guard.refuse(report)
+	return c.guard.read(report)
 }
 
-// refuse returns an error if the guard has blocked a service, or couldn't have.
-func (g *guard) refuse(report containers.GuardReport) error {
-	isLabsFault := func(b containers.Blocked) bool {
-		_, misled := g.misled.Load(b.Host)
-		return misled
-	}
-	refusal := g.access.RefuseBlocked(slices.DeleteFunc(report.Blocked, isLabsFault))
+// read returns the attempts of the services, or an error if the guard couldn't have blocked them.
+func (g *guard) read(report containers.GuardReport) (egress.Question, error) {
 	if report.Failure != "" {
-		refusal = errors.Join(refusal, g.access.RefuseUnguarded(report.Failure))
+		return egress.Question{}, control.Refusal(g.access.RefuseUnguarded(report.Failure).Error())
 	}
-	if refusal != nil {
-		return control.Refusal(refusal.Error())
-	}
-	return nil
+
+	report.Attempts = slices.DeleteFunc(report.Attempts, func(a egress.Attempt) bool {
+		_, isLabsFault := g.misled.Load(a.Host)
+		return isLabsFault
+	})
+	return report.Question, nil
 }
 
 // Shape notes the address in a wrong DNS answer. The guard blocks it like any other, but the node is not to blame.

@@ -82,10 +82,10 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 		application, keepsPorts bool
 		allowed, line           string
 	}{
-		"an application":                  {true, false, "", "host-access: api"},
-		"an application with host-access": {true, false, "worker", "host-access: worker,api"},
-		"a cluster with host-access":      {false, false, "worker", "host-access: worker,api"},
-		"a cluster that keeps its ports":  {false, true, "", "host-access: api"},
+		"an application":                  {true, false, "", "host-access: "},
+		"an application with host-access": {true, false, "worker", "host-access: worker,"},
+		"a cluster with host-access":      {false, false, "worker", "host-access: worker,"},
+		"a cluster that keeps its ports":  {false, true, "", "host-access: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			allowed, line := tried.allowed, tried.line
@@ -105,7 +105,7 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 				for !holds() {
 					select {
 					case <-ctx.Done():
-						t.Fatalf("timed out waiting for %s; the guard says %v, and the limits are %q", what, c.Blocked(ctx), c.Limits())
+						t.Fatalf("timed out waiting for %s; the guard says %v, and the limits are %q", what, attemptsOf(ctx, c), c.Limits())
 					case <-time.After(healthInterval):
 					}
 				}
@@ -119,20 +119,18 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 			if allowed != "" {
 				await("a write of the allowed service to the host", func() bool { return put(allowed) })
 			}
-			if err := c.Blocked(ctx); err != nil {
-				t.Fatalf("before any forbidden connection, the guard says %v", err)
+			if attempts := attemptsOf(ctx, c); attempts != "" {
+				t.Fatalf("before any forbidden connection, the guard says %v", attempts)
 			}
 
 			before := requests.Load()
-			await("an attempt of api", func() bool { return put("api") || c.Blocked(ctx) != nil })
-			err := c.Blocked(ctx)
+			await("an attempt of api", func() bool { return put("api") || attemptsOf(ctx, c) != "" })
+			blocked, err := c.Blocked(ctx)
 			if requests.Load() != before {
 				t.Error("api has written to the host")
 			}
-			text := fmt.Sprint(err)
-			isComplete := strings.HasPrefix(text, "the lab blocked") && strings.Contains(text, "api to "+database) && strings.HasSuffix(text, line)
-			if !errors.Is(err, control.ErrOption) || !isComplete {
-				t.Errorf("got the error %v, want the address and %q", err, line)
+			if text := blocked.String(); err != nil || !strings.Contains(text, database+" from api") || !strings.HasSuffix(text, line+database) {
+				t.Errorf("got %s and the error %v, want the address after %q", text, err, line)
 			}
 		})
 	}
@@ -145,7 +143,7 @@ func TestAGuardThatHasFailedRefusesTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	err = (&guard{access: access}).refuse(containers.GuardReport{Failure: "no nftables"})
+	_, err = (&guard{access: access}).read(containers.GuardReport{Failure: "no nftables"})
 	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "no nftables") {
 		t.Errorf("got the error %v, want a refusal with its cause", err)
 	}
@@ -163,11 +161,70 @@ services:
   unstarted: {<<: *peer, profiles: [debug]}
 networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: "fd00:7261:SUBNET::/64"}]}}}`
 
-// blocked returns the attempts that the guard reports.
-func (p tapped) blocked() string {
-	_, attempts, _ := strings.Cut(fmt.Sprint(p.c.Blocked(p.ctx)), "(")
-	attempts, _, _ = strings.Cut(attempts, ")")
-	return attempts
+// attemptsOf returns what the guard reports, in the order of the attempts.
+func attemptsOf(ctx context.Context, c *Cluster) string {
+	blocked, err := c.Blocked(ctx)
+	if err != nil {
+		return err.Error()
+	}
+
+	var attempts []string
+	for _, a := range blocked.Attempts {
+		attempts = append(attempts, "from "+a.Service+" to "+a.Destination.String())
+	}
+	return strings.Join(attempts, ", ")
+}
+
+func (p tapped) blocked() string { return attemptsOf(p.ctx, p.c) }
+
+func TestEachNameOfAServiceReachesItInTheCopy(t *testing.T) {
+	project := strings.ReplaceAll(`
+x-peer: &peer {image: IMAGE, ports: ["8000"], dns: [127.0.0.1]}
+services:
+  a: {<<: *peer, links: ["b:linked"], external_links: ["shop_b_1:legacy"]}
+  b: {<<: *peer, hostname: primary, networks: {default: {aliases: [alias]}}}
+  c: {<<: *peer, container_name: NAMED}
+  many: {<<: *peer, deploy: {replicas: 2}}
+networks: {default: {name: shop.test}}`, "IMAGE", buildPeer(t))
+	named := unique("named")
+	p := startTappedWith(t, strings.ReplaceAll(project, "NAMED", named), Options{Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
+	for _, service := range []string{"a", "b", "c", "many-1", "many-2"} {
+		p.await(service+" answers", "ok", func() string { return p.call(service, "nothing") })
+	}
+
+	for _, name := range []string{"b", "linked", "legacy", "primary", "alias", "shop-b-1", "shop_b_1", named, "many", "shop-many-2"} {
+		p.want("a", "dial "+name+":7000", "ok")
+		p.want("a", "dial "+name+".shop.test:7000", "ok")
+	}
+	p.await("the guard has blocked", "", p.blocked)
+}
+
+func TestTheReplicasOfAClusterKeepTheirNamesInTheCopy(t *testing.T) {
+	testenv.Long(t)
+	testenv.Require(t, docker.Available(t.Context()))
+	dir := write(t, "compose.yaml: "+strings.ReplaceAll(`
+services:
+  front: {image: IMAGE, command: [--listen, ":8000", --primary, "shop-db-2.shop_default:8000"], ports: ["8000"], dns: [127.0.0.1]}
+  db: {image: IMAGE, command: [--listen, ":8000", --data, /], ports: ["8000"], deploy: {replicas: 2}}`, "IMAGE", image))
+
+	c := startWith(t, Options{File: dir, Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
+	if code, said := kvdtest.Call(t, c, "front", "PUT", "/k", "v", time.Minute); code != http.StatusOK {
+		t.Errorf("got %d %s", code, said)
+	}
+}
+
+func TestAGateThatExitsIsAFailureOfTheLab(t *testing.T) {
+	testenv.Long(t)
+	testenv.Require(t, docker.Available(t.Context()))
+	dir := write(t, "compose.yaml: services: {db: {image: "+image+", ports: ['8000'], ulimits: {data: 16000000}}}") // too little for Go
+
+	c, err := Start(t.Context(), kvdtest.New(image, ""), Options{File: dir, RunID: unique("gate"), AgentImage: image})
+	if err == nil {
+		c.Close(t.Context())
+	}
+	if !strings.Contains(fmt.Sprint(err), "before it could start db, which is no fault of the project") {
+		t.Errorf("got the error %v", err)
+	}
 }
 
 func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
@@ -189,7 +246,7 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	p.want("a", "lookup unused.invalid", "ok")
 	p.want("a", "reverse "+p.c.Addresses("b")[0].String(), "ok")
 	p.want("a", "reverse 240.0.0.1", "no such host")
-	p.must(p.c.Blocked(p.ctx))
+	p.await("the guard has blocked", "", p.blocked)
 
 	p.call("a", "crash")
 	p.await("a has restarted", "ok", func() string {
@@ -197,11 +254,11 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 		p.must(err)
 		return p.call("a", "nothing")
 	})
-	p.want("a", "try staging.invalid:5432", "i/o timeout")
+	p.want("a", "try staging.invalid:5432", "connection refused")
 	want := "from a to staging.invalid:5432"
 	p.await("the guard has blocked", want, p.blocked)
 
-	p.want("b", "try staging:5432", "i/o timeout")
+	p.want("b", "try staging:5432", "connection refused")
 	want += ", from b to staging:5432"
 	p.await("the guard has blocked", want, p.blocked)
 
@@ -220,7 +277,7 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	p.must(p.c.Kill(p.ctx, "pinger", syscall.SIGKILL)) // its attempt must outlast it
 	p.must(p.c.Start(p.ctx, "down"))
 	p.await("down answers", "ok", func() string { return p.call("down", "nothing") })
-	p.await("the guard has blocked", want+", from pinger to "+gateway, p.blocked)
+	p.await("the guard has blocked", want+", from pinger to host-gateway:9", p.blocked)
 }
 
 func TestTheGuardAlsoStopsANodeThatIsAddedOrWiped(t *testing.T) {
@@ -243,12 +300,12 @@ services: {n1: *node, n2: *node}`, "PEER", peerImage), Options{Raftd: true})
 		p.await(node+" answers", "ok", func() string { return p.call(node, "nothing") })
 	}
 	p.want("n2", "dial "+added.Name+":7000", "ok")
-	p.must(p.c.Blocked(p.ctx))
+	p.await("the guard has blocked", "", p.blocked)
 
-	p.want(added.Name, "try "+outside, "i/o timeout")
-	want := "from n1 to " + outside // the line that allows its model allows it too
+	p.want(added.Name, "try "+outside, "connection refused")
+	want := "from n1 to " + outside // it has the gate of its model
 	p.await("the guard has blocked", want, p.blocked)
-	p.want("n2", "try "+outside, "i/o timeout")
+	p.want("n2", "try "+outside, "connection refused")
 	p.await("the guard has blocked", want+", from n2 to "+outside, p.blocked)
 }
 

@@ -163,16 +163,24 @@ func (p *privateCopy) rewriteNetworks(s object, config types.ServiceConfig) {
 			delete(joined, "ipv6_address")
 		}
 	}
-	if config.ContainerName == "" || config.NetworkMode != "" {
+	if config.NetworkMode != "" {
 		return
 	}
 
-	for name, settings := range config.Networks { // other services may use it as a host name
-		aliases := []string{config.ContainerName}
-		if settings != nil {
-			aliases = append(aliases, settings.Aliases...)
+	for name := range config.Networks {
+		aliases := projectcopy.ServiceNames(p.project, config, name)
+		if config.GetScale() == 1 { // otherwise, see Cluster.settle
+			aliases = append(aliases, projectcopy.ReplicaNames(p.project, config, name, 1)...)
 		}
-		inner(inner(s, "networks"), name)["aliases"] = slices.Compact(slices.Sorted(slices.Values(aliases)))
+
+		joined := inner(inner(s, "networks"), name)
+		written, _ := joined["aliases"].([]any) // may have the name of the copy in place of ${COMPOSE_PROJECT_NAME}
+		for _, alias := range aliases {
+			if alias != config.Name && !slices.Contains(written, any(literal(alias))) {
+				written = append(written, literal(alias))
+			}
+		}
+		joined["aliases"] = written
 	}
 }
 

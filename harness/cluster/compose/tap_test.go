@@ -360,7 +360,7 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 		if err := other.tap.Intercept(p.ctx, true); err == nil {
 			p.Error("after the kill of the agent, Intercept returns no error")
 		}
-		if other.c.Blocked(p.ctx) == nil {
+		if _, err := other.c.Blocked(p.ctx); err == nil {
 			p.Error("a copy without its guard can get a verdict")
 		}
 

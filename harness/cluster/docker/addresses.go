@@ -18,7 +18,7 @@ import (
 // This file keeps the addresses of a private copy. By itself, the engine gives a container the lowest free address at each start, also at
 // one by its restart policy. Any fault that ends two containers could then swap their addresses.
 
-// Settle gives each container of a project that has not started its names and a lasting address in each of its networks.
+// Settle gives each container of a project that has not started its names in each of its networks, and a lasting address in those that ask for one.
 func Settle(ctx context.Context, project string, networks []containers.Network) error {
 	return onEngine(ctx, func(e *engine) error {
 		replicas, others, err := e.created(ctx, Adoption{Project: project})
@@ -45,12 +45,14 @@ func (e *engine) settle(ctx context.Context, n containers.Network, all []contain
 			return err
 		}
 	}
-	pools, err := e.fixSubnets(ctx, n)
-	if err != nil {
-		return err
-	}
 
-	free := freeAddresses{pools: pools}
+	var free freeAddresses
+	var err error
+	if n.Lasting {
+		if free.pools, err = e.fixSubnets(ctx, n); err != nil {
+			return err
+		}
+	}
 	for _, m := range n.Members {
 		free.taken = append(free.taken, m.IPv4, m.IPv6)
 	}
@@ -82,10 +84,7 @@ func memberSettings(found container.InspectResponse, name string, m containers.M
 	}
 
 	// Without the short id among the aliases, docker-compose 1 would connect the container anew: connect_container_to_networks.
-	aliases := slices.Concat(settings.Aliases, m.Aliases, []string{found.ID[:12]})
-	for _, prefix := range m.Prefixes {
-		aliases = append(aliases, prefix+found.Config.Labels[composeNumber])
-	}
+	aliases := slices.Concat(settings.Aliases, m.Aliases, m.Replicas[found.Config.Labels[composeNumber]], []string{found.ID[:12]})
 	settings.Aliases = slices.Compact(slices.Sorted(slices.Values(aliases)))
 
 	if settings.IPAMConfig == nil {

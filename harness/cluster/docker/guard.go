@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -16,30 +17,36 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
+	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/backend/tapwire"
+	"raftlab/internal/disk/diskfault"
 )
 
 // Guard is for the lab's own private copies. It is the agent to which each of their containers hands its network namespace when it starts:
 // see containers.Gate. The agent has no network of its own. Sweep removes its container.
 type Guard struct {
 	engine    *engine
+	project   string
+	gated     []string // the services that begin with a gate
 	container string
 	tap       *tapwire.Tap // nil without one
 
-	asking  sync.Mutex
-	session *links.Session
+	asking     sync.Mutex
+	session    *links.Session
+	arrived    []string // see containers.GuardReport
+	failedGate error    // lasts, because its container may be restarting at the next report
 }
 
-// StartGuard needs a project whose networks exist, and whose containers mount `volume` at containers.GateDir. It adds the networks and
-// the names of containers to the rules. The caller must call Close.
-func StartGuard(ctx context.Context, a Adoption, volume string, rules containers.Guard) (*Guard, error) {
+// StartGuard needs a project whose networks exist, and whose `gated` services mount `volume` at containers.GateDir. It adds the networks
+// and the names of containers to the rules. The caller must call Close.
+func StartGuard(ctx context.Context, a Adoption, volume string, gated []string, rules containers.Guard) (*Guard, error) {
 	e, err := connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	g := &Guard{engine: e}
+	g := &Guard{engine: e, project: a.Project, gated: gated}
 	if err := g.start(ctx, a, volume, rules); err != nil {
 		return nil, errors.Join(late(err), e.close())
 	}
@@ -68,7 +75,7 @@ func (g *Guard) start(ctx context.Context, a Adoption, volume string, rules cont
 
 	const shortID, addedNode = "[0-9a-f]{12}", ownPrefix + `\d+`
 	startingWith := func(prefix string) string { return regexp.QuoteMeta(strings.ToLower(prefix)) + "[^.]*" }
-	rules.Generated = append(rules.Generated, shortID, addedNode, startingWith(a.Project), startingWith(c.objectName("")))
+	rules.OwnNames = append(rules.OwnNames, shortID, addedNode, startingWith(a.Project), startingWith(c.objectName("")))
 
 	text, _ := json.Marshal(rules) // cannot fail for these fields
 	g.session, err = g.engine.converse(ctx, g.container, defaultAgentPath, "guard", string(text))
@@ -85,7 +92,7 @@ func (e *engine) addNetworks(ctx context.Context, project string, rules *contain
 	for _, n := range list.Items {
 		isOwn := n.Labels[composeProject] == project
 		if isOwn {
-			rules.Networks = append(rules.Networks, n.Name)
+			rules.OwnNames = append(rules.OwnNames, `.*\.`+regexp.QuoteMeta(strings.ToLower(n.Name)))
 		}
 		for _, pool := range n.IPAM.Config {
 			if isOwn {
@@ -109,12 +116,63 @@ func gatewayOf(pool network.IPAMConfig) netip.Addr {
 	return cmp.Or(pool.Gateway, first)
 }
 
-// Report returns what the guard has seen so far.
+// Report returns what the guard has seen so far. It returns an error if a gate has exited before it reached the guard, because that looks
+// like an exit of its service.
 func (g *Guard) Report(ctx context.Context) (report containers.GuardReport, err error) {
 	g.asking.Lock()
 	defer g.asking.Unlock()
-	err = g.session.Ask(ctx, nil, &report)
-	return report, err
+
+	ended, err := g.endedBeforeArrival(ctx) // first, because a job may arrive and end at any moment
+	if err != nil {
+		return report, err
+	}
+	if err := g.session.Ask(ctx, nil, &report); err != nil {
+		return report, fmt.Errorf("the guard of the copy doesn't answer: %w", err)
+	}
+	g.arrived = report.Arrived
+
+	for service, found := range ended {
+		if !slices.Contains(g.arrived, service) {
+			var log strings.Builder
+			_ = g.engine.log(ctx, found.ID, "", &log)                           // the exit code remains
+			first, _, _ := strings.Cut(strings.TrimSpace(log.String()), "\n\n") // the stacks of a Go program follow its error
+			g.failedGate = fmt.Errorf("the lab's agent exited with code %d before it could start %s, which is no fault of the project; "+
+				"check the limits and the security options of this service: %s", found.State.ExitCode, service, cluster.LastLines(first))
+		}
+	}
+	return report, g.failedGate
+}
+
+// endedBeforeArrival returns, by service, the containers that have exited although the last report lacked their gates.
+func (g *Guard) endedBeforeArrival(ctx context.Context) (map[string]container.InspectResponse, error) {
+	if !slices.ContainsFunc(g.gated, func(service string) bool { return !slices.Contains(g.arrived, service) }) {
+		return nil, nil
+	}
+	all, err := g.engine.containersOf(ctx, g.project)
+	if err != nil {
+		return nil, err
+	}
+
+	ended := map[string]container.InspectResponse{}
+	for _, listed := range all {
+		service := listed.Labels[composeService]
+		hasEnded := listed.State == container.StateExited || listed.State == container.StateRestarting
+		if !hasEnded || !slices.Contains(g.gated, service) || slices.Contains(g.arrived, service) {
+			continue
+		}
+
+		found, err := g.engine.inspect(ctx, listed.ID)
+		if err != nil { // a fault has removed it, or the next report finds it
+			continue
+		}
+		state := found.State
+		isKilled := state.ExitCode == killedExit && !state.OOMKilled
+		lacksDisk := listed.Labels[labelDisk] != "" && state.ExitCode == diskfault.ExitUnsupported
+		if state.ExitCode != 0 && state.Error == "" && !isKilled && !lacksDisk { // the others have their own explanations
+			ended[service] = found
+		}
+	}
+	return ended, nil
 }
 
 // Close ends the guard and the tap. The rules of the guard stay in force.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/backend/hiddenenv"
 	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/scratch"
@@ -33,6 +34,7 @@ func (c *Cluster) onDisk(m *member, program harness.Spec) (harness.Spec, error) 
 	}
 	spec := program
 	spec.Binary = agent[0]
+	spec.Env = hiddenenv.Hide(program.Env)
 	spec.Args = append(append([]string{}, agent[1:]...), "disk", "--back", back, "--mount", m.node.Data,
 		"--control", c.socket(m.node.Name), "--", program.Binary)
 	spec.Args = append(spec.Args, program.Args...)

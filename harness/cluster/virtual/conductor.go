@@ -16,6 +16,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -28,7 +29,8 @@ type conductor struct {
 	clients   net.IP // of the machine of the clients
 	limits    *limit.Set
 	setup     *machine.Setup
-	temp      *scratch.Dir // contains the root directory of each process
+	egress    *egress.Monitor // nil without a compose project
+	temp      *scratch.Dir    // contains the root directory of each process
 	storage   storage
 	began     time.Time
 	realBegin int64 // see service.Spec.Began
@@ -65,6 +67,9 @@ func newConductor(n *network.Network, limits *limit.Set, setup *machine.Setup) (
 
 	setup.Trace = nil
 	k := &conductor{net: n, limits: limits, setup: setup, temp: temp, began: time.Now(), starts: map[string]int{}}
+	if setup.Egress != nil {
+		k.egress = egress.NewMonitor(*setup.Egress)
+	}
 	k.storage = storage(temp.Path())
 	k.realBegin = made.ModTime().UnixNano()
 	k.woken = make(chan struct{}, 1)

@@ -36,9 +36,13 @@ func (s *socket) sendDatagram(m wire.Message) {
 	g := s.g
 	to := tcpAddress(m.A)
 	if g.isNameServer(to) {
-		if reply, err := answer(m.Data, g.k.served(), g.random); err == nil { // a name server drops what it cannot read
+		if reply, err := g.answer(m.Data); err == nil { // a name server drops what it cannot read
 			s.receive(to, reply)
 		}
+		return
+	}
+
+	if g.blocks(to) {
 		return
 	}
 

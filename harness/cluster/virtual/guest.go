@@ -182,6 +182,7 @@ func (g *guest) start() (err error) {
 		}
 
 		page.Address = addressOf(g.host.IP, 0) >> 16
+		page.Confined = g.isConfined()
 		page.Buffer = network.Window
 		g.prepare(page)
 		page.From = page.Now

@@ -3,7 +3,6 @@ package virtual
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -25,26 +24,28 @@ var nameServer = tcpAddress(wire.NameServer << 16).IP
 
 // record contains the names of a machine. Several machines can have the same alias.
 type record struct {
-	ip    net.IP
-	names []string
+	ip       net.IP
+	names    []string
+	dnsNames []string // see machine.Machine
 }
 
 // records returns the names of localhost and of the hosts that are known.
 func (k *conductor) records(known func(*network.Host) bool) []record {
-	all := []record{{net.IPv4(127, 0, 0, 1), []string{"localhost"}}}
+	all := []record{{ip: net.IPv4(127, 0, 0, 1), names: []string{"localhost"}}}
 	for _, h := range k.net.Hosts() {
 		if !known(h) {
 			continue
 		}
 
+		r := record{ip: h.IP}
 		names := []string{h.Name}
 		for _, m := range k.machines() {
 			if m.Name == h.Name {
 				names = slices.Concat(names, []string{m.Hostname}, m.Aliases)
+				r.dnsNames = m.DNSNames
 			}
 		}
 
-		r := record{ip: h.IP}
 		for _, name := range names {
 			if name != "" && !slices.Contains(r.names, name) { // Go would return the address twice
 				r.names = append(r.names, name)
@@ -116,7 +117,7 @@ func (g *guest) isNameServer(to *net.TCPAddr) bool {
 }
 
 // answer returns the reply to a query of DNS. A known name has records of the types A or PTR, and no others (RFC 2308, section 2.2).
-func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
+func (g *guest) answer(query []byte) ([]byte, error) {
 	var parser dnsmessage.Parser
 	header, err := parser.Start(query)
 	if err != nil {
@@ -141,9 +142,9 @@ func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
 		}
 	}
 
-	for _, r := range records {
+	for _, r := range g.k.served() {
 		ip := [4]byte(r.ip.To4())
-		if slices.ContainsFunc(r.names, asked) {
+		if slices.ContainsFunc(r.names, asked) || slices.ContainsFunc(r.dnsNames, asked) {
 			add(dnsmessage.TypeA, &dnsmessage.AResource{A: ip})
 		}
 		if asked(fmt.Sprintf("%d.%d.%d.%d.in-addr.arpa", ip[3], ip[2], ip[1], ip[0])) {
@@ -155,7 +156,14 @@ func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
 		}
 	}
 
+	if reply.RCode == dnsmessage.RCodeNameError {
+		if answers, isOutside := g.answerOutside(q); isOutside {
+			reply.RCode = dnsmessage.RCodeSuccess
+			reply.Answers = answers
+		}
+	}
+
 	// Docker shuffles too (handleIPQuery in libnetwork/resolver.go). A single answer draws no random number.
-	random.Shuffle(len(reply.Answers), func(i, j int) { reply.Answers[i], reply.Answers[j] = reply.Answers[j], reply.Answers[i] })
+	g.random.Shuffle(len(reply.Answers), func(i, j int) { reply.Answers[i], reply.Answers[j] = reply.Answers[j], reply.Answers[i] })
 	return reply.Pack()
 }

@@ -153,8 +153,10 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	}
 
 	if err := c.startAll(ctx); err != nil {
-		c.sortServices() // for their logs
-		return nil, errors.Join(cmp.Or(c.Broken(), err), control.CollectLogs(context.WithoutCancel(ctx), run, c), c.Close(ctx))
+		c.sortServices()             // for their logs
+		blocked, _ := c.Blocked(ctx) // cannot fail
+		err = cmp.Or(c.Broken(), control.WithBlocked(err, blocked))
+		return nil, errors.Join(err, control.CollectLogs(context.WithoutCancel(ctx), run, c), c.Close(ctx))
 	}
 	c.conductor.isUp.Store(!c.options.Lab.Application)
 	return c, nil

@@ -175,6 +175,14 @@ func (s *socket) setOption(option, value int64) (lost int64) {
 }
 
 func (s *socket) dial(to *net.TCPAddr, from network.Place, late time.Duration) {
+	if s.g.blocks(to) {
+		s.g.k.mu.Lock()
+		s.refusal = syscall.ECONNREFUSED // as in containers
+		s.g.k.mu.Unlock()
+		s.change()
+		return
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	if timeout := s.options.UserTimeout; timeout > 0 {

@@ -142,4 +142,4 @@ type Request struct {
 }
 
 // AgentVersion is the output of `agent version`. Raise it with each change of a command that the lab needs, so that it refuses a stale image.
-const AgentVersion = "4"
+const AgentVersion = "5"

@@ -21,12 +21,13 @@ type Copy struct {
 type Network struct {
 	Name    string            // in the engine
 	Written []netip.Prefix    // the subnets in the compose file; the engine chooses the others
+	Lasting bool              // each container keeps its addresses across restarts
 	Members map[string]Member // by service
 }
 
 // Member is a service in a network.
 type Member struct {
 	Aliases    []string
-	Prefixes   []string   // with the number of a replica after it, each is a further name of this replica
-	IPv4, IPv6 netip.Addr // if the compose file has them
+	Replicas   map[string][]string // the further names of each container, by its number
+	IPv4, IPv6 netip.Addr          // if the compose file has them
 }

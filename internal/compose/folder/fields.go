@@ -63,9 +63,9 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			d.Eventually = r.invariants(f)
 		case f.Name == "alternatives":
 			d.Alternatives = r.alternatives(f)
-		case (f.Name == "variants" || f.Name == xraftlab.HostAccess) && variant:
+		case (f.Name == "variants" || f.Name == xraftlab.HostAccess || f.Name == xraftlab.OptionalDestinations) && variant:
 			r.refuse(f, "the variant %s cannot have %s", found.Name, f.Name)
-		case f.Name == xraftlab.HostAccess: // package projectcopy reads it
+		case f.Name == xraftlab.HostAccess || f.Name == xraftlab.OptionalDestinations: // package projectcopy reads them
 		case f.Name == "variants":
 			d.Variants = map[string]Description{}
 			for _, v := range r.mapping(f, "must have the settings of each variant, such as {sync: {environment: {SYNC: always}}}") {

@@ -2,6 +2,8 @@
 // JSON Schema all use these lists. Each field that is not named here is the default of a flag of `raftlab run`.
 package xraftlab
 
+import "raftlab/internal/backend/egress"
+
 // Field is a field that is no flag of a run.
 type Field struct {
 	Name    string
@@ -32,15 +34,22 @@ var Own = []Field{
 		"charged once:\n  db: psql -Atc \"select order_id from charges group by 1 having count(*) > 1\"\n"},
 	{"eventually", "For an application: invariants that must hold after each recovery, while the load is paused.",
 		"paid orders ship:\n  db: psql -Atc \"select id from orders where state = 'paid'\"\n"},
-	{HostAccess, "The services whose copies may reach anything outside the copy: your machine, its network and the internet. A variant cannot set it.", "api,worker"},
+	{HostAccess, "The destinations outside the private copy that its services may reach, as HOST:PORT. " +
+		"A service that is listed by its name may reach anything: your machine, its network and the internet. A variant cannot set it.",
+		"db.example:5432,worker"},
+	{OptionalDestinations, "The destinations outside the private copy that the project works without, as HOST or HOST:PORT. " +
+		"They stay blocked. A variant cannot set it.", "collector.example:4317"},
 	{"alternatives", "For a cluster: groups of alternative node settings. Each run of a hunt picks at most one from each group.",
 		"batch: [--batch-size=1, --batch-size=10]\n"},
 	{"variants", "The same project with other fields, by name. `raftlab hunt .:sync` selects the variant `sync`.",
 		"sync:\n  environment: {SYNC: always}\n"},
 }
 
-// HostAccess is read from the loaded project, so that it applies to each copy.
-const HostAccess = "host-access"
+// These fields are read from the loaded project, so that they apply to each copy.
+const (
+	HostAccess           = egress.AllowedField
+	OptionalDestinations = egress.OptionalField
+)
 
 // Known is the only field that just a hunt reads.
 var Known = Field{"known", "The known findings file, relative to the project directory.", "known.yml"}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 
+	"raftlab/internal/backend/hiddenenv"
 	"raftlab/internal/host/carried"
 	"raftlab/internal/host/ownsource"
 )
@@ -47,6 +48,8 @@ func (o Origin) String() string {
 
 var packages = map[string]string{carried.Node: "./node/cmd/raftd", carried.Agent: "./chaos/agent"}
 
+var linkerFlags = map[string][]string{carried.Agent: {hiddenenv.LinkerFlag}}
+
 type build struct {
 	Origin
 	name, goos, goarch string
@@ -71,7 +74,7 @@ func (o Origin) Binary(ctx context.Context, name, goos, goarch string) ([]byte, 
 		return compiled.binaries[key], nil
 	}
 
-	binary, err := o.Source.Compile(ctx, packages[name], goos, goarch)
+	binary, err := o.Source.Compile(ctx, packages[name], goos, goarch, linkerFlags[name]...)
 	if err != nil {
 		return nil, err
 	}

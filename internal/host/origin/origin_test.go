@@ -3,6 +3,7 @@ package origin
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -64,5 +65,29 @@ func TestAnEditThatDoesNotCompileIsAnError(t *testing.T) {
 	_, err := raftdOf(t, clone(t, "unfinished"))
 	if err == nil || !strings.Contains(err.Error(), "undefined: unfinished") {
 		t.Errorf("got the error %v, want that of the compiler", err)
+	}
+}
+
+func TestTheAgentPassesOnTheSettingsOfTheGoRuntimeWithoutObeyingThem(t *testing.T) {
+	testenv.Long(t)
+	testenv.Linux(t)
+	from, err := OfLab(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	binary, err := from.Binary(t.Context(), carried.Agent, runtime.GOOS, runtime.GOARCH)
+	if err != nil {
+		t.Fatal(err)
+	}
+	agent := filepath.Join(t.TempDir(), "agent")
+	if err := os.WriteFile(agent, binary, 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	program := exec.CommandContext(t.Context(), agent, "disk-as", "", "/usr/bin/env")
+	program.Env = []string{"GODEBUG=tlsrsakex=1,inittrace=1", "G=1", "GOGC=off", "GOMEMLIMIT=invalid", "GOMAXPROCS=1000", "GOTRACEBACK=crash"}
+	said, err := program.CombinedOutput()
+	if want := strings.Join(program.Env, "\n") + "\n"; err != nil || string(said) != want {
+		t.Errorf("got %q and the error %v, want %q", said, err, want)
 	}
 }

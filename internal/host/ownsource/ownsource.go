@@ -196,7 +196,7 @@ var CompilerFlags = []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags
 //
 // Unlike `go build`, `go run` keeps the linked binary in the build cache, so unchanged source costs no link. It also records no commit, so
 // equal source gives an equal binary.
-func (s Source) Compile(ctx context.Context, pkg, goos, goarch string) ([]byte, error) {
+func (s Source) Compile(ctx context.Context, pkg, goos, goarch string, linkerFlags ...string) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "raftlab-build-")
 	if err != nil {
 		return nil, err
@@ -206,8 +206,9 @@ func (s Source) Compile(ctx context.Context, pkg, goos, goarch string) ([]byte, 
 	binary := filepath.Join(dir, "binary")
 	args := slices.Concat([]string{"run", "-exec", "cp", "-mod=readonly", "-tags", "lab"}, CompilerFlags)
 	if s.version != "" {
-		args = append(args, "-ldflags="+version.LinkerFlag(s.version))
+		linkerFlags = append(linkerFlags, version.LinkerFlag(s.version))
 	}
+	args = append(args, "-ldflags="+strings.Join(linkerFlags, " "))
 
 	_, err = runGo(ctx, s.Dir, environment(goos, goarch), append(args, pkg, binary)...)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"raftlab/internal/backend/egress"
 )
 
 // Setup is what the commands of raftlab say to the backend virtual.Programs, beyond its options.
@@ -28,6 +30,8 @@ type Setup struct {
 	Twins map[string]Machine
 	// Subnet, if it is valid, has the addresses that the lab chooses.
 	Subnet netip.Prefix
+	// Egress has the rules for connections that leave a compose project. It is nil without one.
+	Egress *egress.Rules
 	// Application says that all machines are nodes, and that the start does not wait until they are ready.
 	Application bool
 	// Disks names the machines with a Container whose own volumes are on their simulated disks. A Go program has all its files there.
@@ -105,6 +109,7 @@ type Machine struct {
 	Name     string
 	Hostname string   // default: Name
 	Aliases  []string // further names of the machine in the network
+	DNSNames []string // names that /etc/hosts lacks, because they contain the name of a folder, on which a seed should not depend
 	Port     int      // at which clients reach it
 
 	Service   string     // in the compose file

@@ -31,6 +31,7 @@ type Page struct {
 	Careful       bool // the lab must see each disk call before the program continues
 	Fallible      bool // any disk call may fail: see Intend
 	Full          bool
+	Confined      bool  // the lab must see what the program sends to addresses outside of the cluster
 	Answer        int64 // to a question: a result, or a negative error number
 
 	// From the program.

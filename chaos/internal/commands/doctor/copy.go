@@ -20,8 +20,9 @@ import (
 const trialProject = `services: {greeter: {image: %q, entrypoint: [/raftlab-agent, greet, "8000", hello], ports: ["8000"]}}`
 
 func privateCopy(ctx context.Context, o docker.Options) Finding {
-	return tried("private copy", tryCopy(ctx, o), "compose projects run in copies that reach nothing outside",
-		"compose projects cannot be tested in containers", "fix the reported error")
+	return tried("private copy", tryCopy(ctx, o), "compose projects run in copies that reach nothing outside; their guard uses SYS_ADMIN and NFQUEUE",
+		"compose projects cannot be tested in containers, except with --project; virtual time and the other backends don't use a copy's guard",
+		"fix the reported error; the guard needs a daemon that grants SYS_ADMIN, and a kernel with NFQUEUE, nft_ct and nft_reject")
 }
 
 // tryCopy starts a private copy as a run does, and connects to it.
@@ -40,7 +41,8 @@ func tryCopy(ctx context.Context, o docker.Options) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(copied.Blocked(ctx), copied.Close(ctx))
+	_, err = copied.Blocked(ctx)
+	return errors.Join(err, copied.Close(ctx))
 }
 
 // greeter is the system of trialProject. A compose project only asks it whether a node is ready.

@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// needNFQUEUE lists the uses of NFQUEUE. Partitions work without it.
+const needNFQUEUE = "in containers, private copies of compose projects, and the faults that delay, lose or change packets"
+
 // kernel is what the lab can see of the kernel on which it runs. A Mac has none of these files, and a container lacks some.
 type kernel struct {
 	release string
@@ -29,7 +32,7 @@ func (k kernel) judge(ofEngine string, isLocal bool) []Finding {
 		return []Finding{k.nfqueue()}
 	}
 	return []Finding{{Check: "Docker host kernel", Found: ofEngine + ", not visible from here",
-		Effect: "not checked: whether packets can be delayed and application traffic captured"}}
+		Effect: "not checked: NFQUEUE, which only these need: " + needNFQUEUE}}
 }
 
 // read returns an empty string for a file that the lab cannot see.
@@ -57,7 +60,7 @@ func (k kernel) nfqueue() Finding {
 	builtIn := k.read("lib/modules/" + k.release + "/modules.builtin")
 	config := k.config()
 
-	f := Finding{Check: "NFQUEUE", Effect: "packets can be delayed, reordered and duplicated"}
+	f := Finding{Check: "NFQUEUE", Effect: "only these need it: " + needNFQUEUE}
 	switch {
 	case notLoaded == nil:
 		f.Found = "loaded"
@@ -67,12 +70,11 @@ func (k kernel) nfqueue() Finding {
 		f.Found = "built in"
 	case modules != "" || config != "" && !strings.Contains(config, option+"=m"):
 		f.Found = "not found"
-		f.Effect = "in containers, faults that delay, lose, reorder or duplicate packets do not work, " +
-			"and private copies cannot be guarded"
+		f.Effect = "these do not work: " + needNFQUEUE
 		f.Mend = "install the module and run modprobe nfnetlink_queue, or use a kernel with " + option
 	default:
 		f.Found = "unknown"
-		f.Effect = "the kernel modules are not visible; a run will report it if packets cannot be delayed"
+		f.Effect = "the kernel modules are not visible; only these need it: " + needNFQUEUE
 	}
 	f.Found += ", kernel " + k.release
 	return f

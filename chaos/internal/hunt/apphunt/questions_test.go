@@ -3,6 +3,7 @@ package apphunt
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/chaos/internal/application"
@@ -14,6 +15,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
+	"raftlab/internal/backend/egress"
 )
 
 // withExits gives each copy of the application an undeclared exit.
@@ -55,7 +57,29 @@ func TestAnUndeclaredExitHidesNoFailureOfAnotherService(t *testing.T) {
 	}
 }
 
-func TestABlockedAttemptEndsTheHuntAndIsShownBesideAFinding(t *testing.T) {
+func TestAHuntListsTheBlockedDestinationsOfAllCopiesOnce(t *testing.T) {
+	a := newApp()
+	var copies atomic.Int32
+	s, _ := a.hunt(t, func(h *hunt.Hunt, _ *swarm.Subject) {
+		h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+			r, err := a.guided(ctx, file, out, guide)
+			attempt := egress.Attempt{Service: "api", Host: "db.example", Port: uint16(min(copies.Add(1), 2))}
+			r.Verdict = verdict.Worst(r.Verdict, verdict.Unknown)
+			r.Checks = append(r.Checks, verdict.Check{Name: checklist.Destinations, Verdict: verdict.Unknown})
+			r.Undeclared = []declare.Missing{{Why: "blocked", Field: egress.OptionalField, Blocked: egress.Question{Attempts: []egress.Attempt{attempt}}}}
+			return r, err
+		}
+	})
+
+	wantResult(t, s, verdict.Unknown)
+	for _, field := range []string{egress.OptionalField, egress.AllowedField} {
+		if line := field + ": db.example:1,db.example:2"; strings.Count(s.Page(), line) != 1 {
+			t.Errorf("want %s once in:\n%s", line, s.Page())
+		}
+	}
+}
+
+func TestAFailedGuardEndsTheHuntAndIsShownBesideAFinding(t *testing.T) {
 	const attempt = "add this to x-raftlab: host-access: api"
 	for want, a := range map[verdict.Verdict]*app{verdict.Unknown: newApp(), verdict.Fail: newApp().failing(after(killOfDB), invariant)} {
 		s, _ := a.hunt(t, func(h *hunt.Hunt, _ *swarm.Subject) {

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/harness"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/sets"
 )
 
@@ -29,6 +30,7 @@ type doubt struct {
 	known       []known.Finding
 	field       string
 	notPromised []string
+	answers     []egress.Answer // in place of field, if the team must choose one
 }
 
 // doubts returns those that the team has not accepted.
@@ -63,6 +65,8 @@ func (s *Summary) namedDoubts() []doubt {
 		switch {
 		case missing.Field == declare.NoFailover:
 			doubts = append(doubts, s.outageDoubt(missing))
+		case missing.Blocked.IsOpen():
+			doubts = append(doubts, doubt{text: missing.Blocked.Why() + "; " + missing.Why, answers: missing.Blocked.Answers()})
 		case missing.Why != "":
 			doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
 		case len(missing.Failing) > 1: // a single one has its line in its finding
@@ -217,6 +221,9 @@ func (s *Summary) doubtBlocks() (blocks []document.Block) {
 	for _, d := range s.doubts() {
 		advice, lines := d.lines()
 		blocks = append(blocks, document.Say("review", "unconfirmed failure: "+d.text), document.Say("", advice), document.Code(lines))
+		for _, answer := range d.answers {
+			blocks = append(blocks, document.Say("", answer.Condition+" add to x-raftlab:"), document.Code([]string{answer.Line}))
+		}
 	}
 	return blocks
 }

@@ -40,6 +40,7 @@ const (
 	Proven        = "every fault proven"
 	WholeSchedule = "whole schedule"
 	Coverage      = "coverage"
+	Destinations  = "declared destinations"
 	Replies       = "declared replies"
 	ServiceExits  = "declared exits"
 	Records       = "records"
@@ -197,6 +198,8 @@ var all = []Check{
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few replies to find a violation, an operation never succeeded, an " +
 			"expected election is missing, or the store dropped a voter on its own or did not let a node join"},
+	{Name: Destinations, Class: Safety,
+		FailsIf: "never; the verdict is UNKNOWN if a service tries to reach an undeclared destination outside the private copy"},
 	{Name: Replies, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if a reply that could hide a violation has no declared meaning"},
 	{Name: ServiceExits, Class: Safety,

@@ -157,8 +157,7 @@ func Unhealed(rec *record.Record) []control.Interval {
 	return times
 }
 
-// IsPlainExit reports whether the named check failed because of an exit, without a bug in the logs. This is the only failure that a
-// blocked attempt to leave the private copy (record.Failures.Blocked) can cause, because that ends the run within a second.
+// IsPlainExit reports whether the named check failed because of an exit, without a bug in the logs.
 func IsPlainExit(rec *record.Record, name string, bugs []verdict.Bug) bool {
 	if rec.Application == nil {
 		return name == checklist.Healed && len(bugs) == 0

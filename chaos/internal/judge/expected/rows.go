@@ -71,9 +71,10 @@ func adding(text string) func(check.Violation, check.Report) check.Report {
 	}
 }
 
-// mayFollowFromEnd reports whether what has ended the run may have caused a failure.
-func mayFollowFromEnd(rec *record.Record, c check.Report) bool {
-	return rec.BrokeOff() || rec.Failed.Blocked && c.IsPlainExit
+// mayLackDestination reports whether a failure may only show that a service needs a destination that the lab has blocked. The service may
+// then stall or exit, but nothing excuses wrong data or a crash.
+func mayLackDestination(rec *record.Record, c check.Report) bool {
+	return rec.Blocked.IsOpen() && (!c.Is(verdict.Safety) || c.IsPlainExit)
 }
 
 // sayAborted rewords a failure in a run that broke off.

@@ -152,10 +152,12 @@ func For(rec *record.Record, model *duty.Model, waits *progress.Waits) Table {
 			fits: waits.IsBacklogged, says: waits.SayBacklogged},
 
 		// The whole run.
-		{Cause: "the lab could not finish the run", verdicts: columns{failed: verdict.Environment}, fits: in(rec, mayFollowFromEnd), says: sayAborted},
+		{Cause: "the lab could not finish the run", verdicts: columns{failed: verdict.Environment}, meets: throughout(rec.BrokeOff()), says: sayAborted},
 		{Cause: "the lab killed the nodes to stop the run", verdicts: columns{failed: verdict.Nothing}, fits: in(rec, crashes.LacksNodes)},
 		{Cause: "an undeclared reply may have been a success", verdicts: unknown(failed), fits: in(rec, mayLackSuccesses),
 			says: adding("; however, an undeclared reply may have been a success")},
+		{Cause: "a service may need a blocked destination", verdicts: unknown(failed), fits: in(rec, mayLackDestination),
+			says: adding("; however, the project may need a destination that the lab has blocked")},
 		{Cause: "the machine was overloaded, and the store was merely slow", verdicts: unknown(failed), fits: in(rec, isOnlyLate),
 			says: sayOverloaded(rec.Overload)},
 	}}

@@ -32,7 +32,7 @@ func (r Result) DespiteOverload() Result {
 
 // IsQuestion reports whether the check is UNKNOWN because only the user can declare what the lab has observed.
 func (c Check) IsQuestion() bool {
-	return c.Name == checklist.Replies || c.Name == checklist.ServiceExits
+	return c.Name == checklist.Replies || c.Name == checklist.ServiceExits || c.Name == checklist.Destinations
 }
 
 // WithoutQuestions returns the result as if the user had answered its questions. A hunt goes on with this result, because a later run may

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/inferred"
 	"raftlab/internal/sets"
@@ -176,7 +177,7 @@ func (r Result) Lines() []string {
 	}
 	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
 	if r.Application != nil {
-		return slices.Concat(r.applicationLines(), r.LastLines, []string{checked}, r.excuseLines())
+		return slices.Concat(r.applicationLines(), r.LastLines, r.blockedLines(), []string{checked}, r.excuseLines())
 	}
 
 	c := r.Counts
@@ -194,7 +195,7 @@ func (r Result) Lines() []string {
 		lines = append(lines, "history "+r.historyOutcome(check))
 	}
 
-	lines = append(lines, r.LastLines...)
+	lines = slices.Concat(lines, r.LastLines, r.blockedLines())
 	lines = append(lines, checked)
 	lines = append(lines, r.excuseLines()...)
 	for _, e := range r.Exceptions {
@@ -202,6 +203,20 @@ func (r Result) Lines() []string {
 	}
 	if r.Speed != nil && r.Speed.Slow() {
 		lines = append(lines, "speed   "+r.Speed.String())
+	}
+	return lines
+}
+
+// blockedLines has the two lines that settle the attempts to leave the private copy. They appear beside a FAIL too.
+func (r Result) blockedLines() []string {
+	blocked := declare.Blocked(r.Undeclared)
+	if !blocked.IsOpen() {
+		return nil
+	}
+
+	lines := []string{"blocked connections that leave the private copy"}
+	for _, answer := range blocked.Answers() {
+		lines = append(lines, "        "+answer.String())
 	}
 	return lines
 }

@@ -58,7 +58,7 @@ func (n *node) extraHosts() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.ExtraHosts)) {
 		for _, address := range n.ExtraHosts[name] {
 			if address == "host-gateway" {
-				n.limit("%s was not known, because virtual time cannot reach your machine", name)
+				n.limit("%s was not reachable, because virtual time cannot reach your machine", name)
 			} else {
 				lines = append(lines, address+" "+name)
 			}

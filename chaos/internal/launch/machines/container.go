@@ -65,7 +65,7 @@ func (n *node) contain(m *machine.Machine) {
 func (n *node) twin() machine.Machine {
 	own := &node{reader: n.reader, ServiceConfig: n.ServiceConfig}
 	own.takeImage()
-	m := machine.Machine{Name: Containers(n.ServiceConfig)[0], Hosts: own.extraHosts(), Env: own.variables()}
+	m := machine.Machine{Name: Containers(n.ServiceConfig)[0], Service: n.Name, Hosts: own.extraHosts(), Env: own.variables()}
 	m.WorkDir = cmp.Or(own.WorkingDir, own.image.WorkDir)
 	m.Container = &machine.Container{Root: n.Images[n.Name].Root, Mounts: own.mounts(m)}
 	if m.Container.Root != "" {

@@ -28,6 +28,7 @@ import (
 	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/virtual/machine"
@@ -58,6 +59,7 @@ type Result struct {
 	Machines     []machine.Machine
 	Twins        map[string]machine.Machine
 	Subnet       netip.Prefix
+	Egress       egress.Rules
 	Imaged       []string // services whose images the run needs
 	FromContexts []string // the files of this machine that Go programs get in place of their images
 	LeftOut      []string // see Options.OnlyNodes
@@ -95,6 +97,12 @@ func Read(project *types.Project, o Options) Result {
 			result.Imaged = append(result.Imaged, n.Name)
 		}
 	}
+
+	access, err := projectcopy.ReadHostAccess(project)
+	if err != nil {
+		result.Obstacles = append(result.Obstacles, err.Error())
+	}
+	result.Egress = access.Rules()
 
 	r.compare(nodes)
 	r.checkAddresses(result.Machines)
@@ -181,6 +189,10 @@ func (n *node) machines() (all []machine.Machine) {
 			Exposed: containers.TCPPorts(slices.Concat(n.Expose, n.image.Expose)), Declared: containers.TCPPorts(n.Expose),
 			Once: composefile.LooksLikeJob(n.project, n.ServiceConfig),
 		}
+		for _, network := range slices.Sorted(maps.Keys(n.Networks)) {
+			m.DNSNames = slices.Concat(m.DNSNames, projectcopy.ServiceNames(n.project, n.ServiceConfig, network),
+				projectcopy.ReplicaNames(n.project, n.ServiceConfig, network, i+1))
+		}
 		n.setRole(&m)
 		n.order(&m)
 		if n.pkg == "" {
@@ -238,8 +250,7 @@ func (n *node) aliases(number int) (names []string) {
 	return names
 }
 
-// mentioned reports whether a service uses the name of a container. Otherwise the machine does not get this name, because it contains the
-// name of the folder, on which a seed should not depend.
+// mentioned reports whether a service uses the name of a container. Otherwise only the name server knows it: see Machine.DNSNames.
 func (r *reader) mentioned(parts []string) bool {
 	for _, s := range r.project.Services {
 		text := strings.Join(slices.Concat(s.Entrypoint, s.Command, s.Environment.ToMapping().Values()), " ")

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/internal/backend/egress"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
@@ -23,6 +24,8 @@ type Missing struct {
 	Patterns []string `json:"patterns,omitempty"` // in place of Value; with the present one
 	Failing  []string `json:"failing,omitempty"`  // further patterns, for what has failed a check
 	Items    []string `json:"items,omitempty"`    // of a list, in YAML; in place of Value
+
+	Blocked egress.Question `json:"blocked,omitzero"` // in place of Value; it has a second line to choose
 }
 
 // UnknownReplies is the only field below http. It has no items if no line settles the replies.
@@ -40,6 +43,9 @@ const (
 
 // Line returns the field for x-raftlab, or nothing.
 func (m Missing) Line() string {
+	if m.Blocked.IsOpen() {
+		return m.Blocked.Answers()[0].Line
+	}
 	if m.Field == UnknownReplies {
 		if len(m.Items) == 0 {
 			return ""
@@ -66,7 +72,18 @@ func Join(all []Missing, more ...Missing) []Missing {
 			all[i].Failing = sets.Union(all[i].Failing, m.Failing)
 			all[i].Patterns = sets.Union(all[i].Patterns, m.Patterns)
 			all[i].Items = sets.Union(all[i].Items, m.Items)
+			all[i].Blocked = all[i].Blocked.Join(m.Blocked)
 		}
 	}
 	return all
+}
+
+// Blocked returns the attempts to leave the private copy that some fields are about.
+func Blocked(all []Missing) (q egress.Question) {
+	for _, m := range all {
+		if m.Blocked.IsOpen() {
+			q = q.Join(m.Blocked)
+		}
+	}
+	return q
 }

@@ -52,6 +52,13 @@ func (n *Network) Address(name string) net.IP {
 	return n.hosts[name].IP
 }
 
+// Has reports whether an address belongs to a host, whether or not that runs.
+func (n *Network) Has(address netip.Addr) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.ips[address.String()] != ""
+}
+
 // Runs reports whether the host belongs to a process that has not ended.
 func (h *Host) Runs() bool {
 	h.net.mu.Lock()

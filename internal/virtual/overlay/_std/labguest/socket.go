@@ -285,7 +285,7 @@ func (s *socket) connect(address int64) errno {
 		return syscall.EISCONN
 	case s.remote != 0:
 		return syscall.EALREADY
-	case isOutside(address):
+	case isOutside(address) && !page.Confined:
 		_, err = refuse(outside, syscall.ENETUNREACH)
 		return err
 	}

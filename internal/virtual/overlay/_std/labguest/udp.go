@@ -45,7 +45,7 @@ func (s *socket) sendDatagram(b []byte, to unsafe.Pointer) (uintptr, errno) {
 	switch ip := address >> 16; {
 	case ip>>28 == 0xe || ip&0xffff == 0xffff:
 		ignore("multicast or broadcast")
-	case isOutside(address) && portOf(address) != dns:
+	case isOutside(address) && portOf(address) != dns && !page.Confined:
 		ignore(outside)
 	default:
 		tell(wire.Message{Op: wire.Datagram, ID: s.id, A: address, B: s.local, Data: b})

@@ -146,7 +146,7 @@ func (s *Socket) Connect(a Address) unix.Errno {
 		return cmp.Or(s.report(), unix.ECONNABORTED)
 	case s.dialing:
 		return unix.EALREADY
-	case s.stack.isOutside(a):
+	case s.stack.isOutside(a) && !s.stack.lab.Page().Confined:
 		s.stack.lab.Refuse(outside)
 		return unix.ENETUNREACH
 	}

@@ -116,7 +116,7 @@ func (s *Socket) sendDatagram(data []byte, to *Address) (err unix.Errno) {
 		return err
 	case a.isMulticast() || a.isBroadcast():
 		s.stack.lab.Ignore("multicast or broadcast")
-	case s.stack.isOutside(a) && a.port() != dns:
+	case s.stack.isOutside(a) && a.port() != dns && !s.stack.lab.Page().Confined:
 		s.stack.lab.Ignore(outside)
 	default:
 		s.tell(wire.Message{Op: wire.Datagram, A: int64(a), B: int64(s.Local), Data: data})
