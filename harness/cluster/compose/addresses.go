@@ -6,12 +6,14 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/sets"
 )
 
 // movedLimit explains why a system that stores the IP addresses of its members may not recover.
@@ -71,6 +73,7 @@ func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 func member(original *types.Project, service, network string, settings *types.ServiceNetworkConfig) containers.Member {
 	m := containers.Member{Aliases: []string{service}, Replicas: map[string][]string{}}
 	config := original.Services[service]
+	m.Links = sets.Filter(config.Links, func(link string) bool { return strings.Contains(link, ":") })
 	for number := 1; number <= config.GetScale(); number++ {
 		m.Replicas[strconv.Itoa(number)] = projectcopy.ReplicaNames(original, config, network, number)
 	}

@@ -216,7 +216,12 @@ services:
 func TestAGateThatExitsIsAFailureOfTheLab(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	dir := write(t, "compose.yaml: services: {db: {image: "+image+", ports: ['8000'], ulimits: {data: 16000000}}}") // too little for Go
+	profile := filepath.Join(t.TempDir(), "seccomp.json")
+	const noConnect = `{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["connect"], "action": "SCMP_ACT_ERRNO"}]}`
+	if err := os.WriteFile(profile, []byte(noConnect), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	dir := write(t, fmt.Sprintf("compose.yaml: services: {db: {image: %s, ports: ['8000'], security_opt: ['seccomp:%s']}}", image, profile))
 
 	c, err := Start(t.Context(), kvdtest.New(image, ""), Options{File: dir, RunID: unique("gate"), AgentImage: image})
 	if err == nil {

@@ -83,6 +83,13 @@ func memberSettings(found container.InspectResponse, name string, m containers.M
 		}
 	}
 
+	for _, link := range m.Links { // docker-compose 1 adds them only when it connects a container at its start
+		_, alias, _ := strings.Cut(link, ":")
+		if !slices.ContainsFunc(settings.Links, func(known string) bool { return strings.HasSuffix(known, ":"+alias) }) {
+			settings.Links = append(slices.Clip(settings.Links), link)
+		}
+	}
+
 	// Without the short id among the aliases, docker-compose 1 would connect the container anew: connect_container_to_networks.
 	aliases := slices.Concat(settings.Aliases, m.Aliases, m.Replicas[found.Config.Labels[composeNumber]], []string{found.ID[:12]})
 	settings.Aliases = slices.Compact(slices.Sorted(slices.Values(aliases)))

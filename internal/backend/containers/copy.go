@@ -28,6 +28,7 @@ type Network struct {
 // Member is a service in a network.
 type Member struct {
 	Aliases    []string
+	Links      []string            // as SERVICE:ALIAS
 	Replicas   map[string][]string // the further names of each container, by its number
 	IPv4, IPv6 netip.Addr          // if the compose file has them
 }
