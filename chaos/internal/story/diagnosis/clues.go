@@ -168,14 +168,21 @@ func changesVote(before, now harness.Status) bool {
 }
 
 // refusedReadsAfter reports whether the server of a read later failed its reads while it still led the same term.
-func (t *trace) refusedReadsAfter(read operation) (refused bool) {
+func (t *trace) refusedReadsAfter(read operation) bool {
+	failures := 0 // since the last success
 	for _, op := range t.Operations {
 		later := isRead(op) && op.Call > read.Call && t.Server(op) == t.Server(read)
-		if later && t.StatusBefore(op).Term == t.StatusBefore(read).Term && t.CalledLeader(op) && t.lastedOut(op) {
-			refused = !succeeded(op)
+		if !later || t.StatusBefore(op).Term != t.StatusBefore(read).Term || !t.CalledLeader(op) || !t.lastedOut(op) {
+			continue
+		}
+
+		failures++
+		if succeeded(op) {
+			failures = 0
 		}
 	}
-	return refused
+
+	return failures > 1 // a busy machine explains a single timeout just as well
 }
 
 // lastedOut reports whether the server ran from the call to the reply.

@@ -71,6 +71,9 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 	case c.missed != nil && !c.FaultBegan(0, c.At) && c.isUndisturbed(c.missed.Write.Call, c.At):
 		hints = append(hints, "No fault or election came between the write and the wrong reply. "+candidatesWithoutFaults(c.missed.Wrong))
 	case !slices.Contains(damage, c.Symptom):
+	case c.divergedAtSnapshot() != "":
+		hints = append(hints, c.divergedAtSnapshot()+" had a new snapshot, or had restarted from one, when its state first differed. "+
+			"Check that a snapshot holds the whole state, and that restoring it replaces the old state.")
 	case c.missed != nil && c.acknowledgedUnapplied(c.missed.Write):
 		hints = append(hints, "The leader's applied index did not move during this write, so it acknowledged the write before applying it. "+
 			"Check that it waits for the commit.")

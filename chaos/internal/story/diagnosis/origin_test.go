@@ -161,6 +161,22 @@ func TestDifferentReplicasShowTheFirstIndexAndKey(t *testing.T) {
 	requireTold(t, d, "the replicas first differ at index 8", run.Difference)
 }
 
+func TestReplicasThatDifferAfterASnapshotPointToIt(t *testing.T) {
+	for snapshot, isNamed := range map[uint64]bool{0: false, 20: true} {
+		run := failover()
+		for _, node := range []string{"n1", "n3"} {
+			changing(run, node, 0, func(s *harness.Status) { *s = harness.Status{Applied: 7, Hash: "same"} })
+		}
+		changing(run, "n1", 500, func(s *harness.Status) { *s = harness.Status{Applied: 21, Hash: "n1"} })
+		changing(run, "n3", 500, func(s *harness.Status) { *s = harness.Status{Applied: 21, Hash: "n3", Snapshot: snapshot} })
+
+		d := Explain(run, Violation{Symptom: anomaly.Diverged, At: 500 * ms})
+		if strings.Contains(strings.Join(d.Hints, " "), "n3 had a new snapshot") != isNamed {
+			t.Errorf("with the snapshot %d, got %q", snapshot, d.Hints)
+		}
+	}
+}
+
 func TestALongStoryFitsItsRowsOfTheScreen(t *testing.T) {
 	run := failover(put("n1", "b", 500), final("a"))
 	for at := time.Duration(600); at < 5000; at += 50 {

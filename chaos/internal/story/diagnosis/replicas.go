@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/chaos/internal/judge/anomaly"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 )
@@ -29,6 +30,24 @@ func (c *incident) describeStates() {
 	if c.Difference != "" {
 		c.details = append(c.details, "at the end of the run, "+c.Difference)
 	}
+}
+
+// divergedAtSnapshot returns the node whose first different state came with a snapshot, or nothing.
+func (t *trace) divergedAtSnapshot() string {
+	states := t.Divergence()
+	if states == nil {
+		return ""
+	}
+
+	for _, s := range slices.Backward(states[:]) {
+		before, at := t.LastReport(s.Node, s.At-1)
+		isNew := s.Status.Snapshot > max(before.Applied, before.Snapshot)
+		isRestored := s.Status.Snapshot == s.Status.Applied && t.Happened(anomaly.Restarted, s.Node, at, s.At)
+		if isNew || isRestored {
+			return s.Node
+		}
+	}
+	return ""
 }
 
 // firstDifference says where two replicas begin to differ. The lab samples the hashes, so it may know only a range of indexes.

@@ -96,6 +96,17 @@ func TestAReadAtAnIsolatedFollowerDoesNotShowThatReadsSkipTheLog(t *testing.T) {
 	}
 }
 
+func TestOneFailedReadShowsNoLease(t *testing.T) {
+	timedOut := func(call time.Duration) operation { return failing(absent(get("n1", "", call))) }
+
+	for want, later := range map[bug][]operation{localRead: {timedOut(3000)}, unsafeLease: {timedOut(3000), timedOut(3100)}} {
+		d := explained(t, failover(append(later, put("n2", "b", 2500), get("n1", "a", 2600))...))
+		if firstCause(d) != want.name {
+			t.Errorf("after %d timeouts, got the cause %q, want %q", len(later), firstCause(d), want.name)
+		}
+	}
+}
+
 func withIndex(index uint64, op operation) operation {
 	op.Index = index
 	return op
