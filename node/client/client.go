@@ -276,6 +276,10 @@ var minimalReply = http.Header{"Prefer": {"return=minimal"}}
 // Put writes a key, with at most one condition, and returns the new version. The cluster stores exactly the bytes of v.Data.
 // The default content type is application/octet-stream; with application/json the data must be valid JSON, and loses a byte order
 // mark. After an error, OutcomeOf tells whether the write took effect.
+//
+// An expiring {"token":N} or {"token":N,"value":…} directly under the name of a lock counts as a write of its holder, and fails with
+// ErrCondition unless the key holds this token. After 65,536 lock names, this applies under every name. To store such a value as plain data,
+// create its key with IfAbsent, or add another field.
 func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Condition) (Version, error) {
 	w := &call{method: http.MethodPut, path: keyPath(key), storeKey: key, body: v.Data, contentType: v.ContentType, conditions: conditions}
 	if w.contentType == "" {

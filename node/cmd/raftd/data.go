@@ -102,6 +102,10 @@ func putKey(s *session) error {
 		if isRefusedForLock(err) {
 			return lockInTheWay("key " + strconv.Quote(s.operands[0]))
 		}
+		if isTakenForLostLock(err) {
+			return fmt.Errorf("key %q doesn't hold a lock with the token in this value, so the write was refused; "+
+				`if the value is plain data, give it a field other than "token" and "value", or omit --ttl`, s.operands[0])
+		}
 		if err != nil || !s.json {
 			return err
 		}
@@ -115,7 +119,10 @@ func isRefusedForLock(err error) bool {
 	return ok && e.Code == "key_is_lock" && !e.Unknown
 }
 
-// lockInTheWay replaces the node's message for such a write, whose advice is for users of the HTTP API.
+// isTakenForLostLock reports whether a write without conditions had no effect because its value looks like that of a holder whose key is gone.
+func isTakenForLostLock(err error) bool { return errors.Is(err, client.ErrCondition) }
+
+// lockInTheWay replaces the node's message for a write onto a lock, whose advice is for users of the HTTP API.
 func lockInTheWay(whichKey string) error {
 	return fmt.Errorf("%s belongs to a lock or an election, so the write was refused; "+
 		"wait until the lock is released, or break it with raftd delete KEY", whichKey)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 
 	"raftlab/internal/text/plaintext"
 	"raftlab/node/client"
@@ -82,20 +83,23 @@ func readExport(operands []string) (*export, error) {
 	return keys, nil
 }
 
-// writeBatch has the whole --timeout for itself.
+// writeBatch has the whole --timeout for itself, or for each key if it must write them one by one.
 func (s *session) writeBatch(batch []client.Entry) error {
 	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
 	defer cancel()
 
 	var err error
 	if len(batch) == 1 { // in base64, the value may be too large for a transaction
-		_, err = s.client.Put(ctx, batch[0].Key, batch[0].Value)
+		err = s.writePlainData(ctx, batch[0])
 	} else {
 		var t client.Txn
 		for _, e := range batch {
 			t.Then = append(t.Then, client.OpPut(e.Key, e.Value))
 		}
 		_, err = s.client.Txn(ctx, t)
+		if isTakenForLostLock(err) {
+			return s.writeOneByOne(batch)
+		}
 	}
 
 	if client.OutcomeOf(err) == client.OK { // a lost result does not matter
@@ -104,6 +108,33 @@ func (s *session) writeBatch(batch []client.Entry) error {
 	if isRefusedForLock(err) {
 		return lockInTheWay(s.lockAmong(ctx, batch))
 	}
+	return err
+}
+
+func (s *session) writeOneByOne(batch []client.Entry) error {
+	for single := range slices.Chunk(batch, 1) {
+		err := s.writeBatch(single)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writePlainData writes a key that was no lock in the export, even if its value resembles that of a lock.
+func (s *session) writePlainData(ctx context.Context, e client.Entry) error {
+	_, err := s.client.Put(ctx, e.Key, e.Value)
+	if !isTakenForLostLock(err) {
+		return err
+	}
+
+	// Only a Put with IfAbsent declares plain data, so the old key must go first. A delete alone would break a lock, which refuses the put.
+	deleteUnlessLock := client.Txn{Then: []client.Op{client.OpPut(e.Key, client.Value{}), client.OpDelete(e.Key)}}
+	_, err = s.client.Txn(ctx, deleteUnlessLock)
+	if client.OutcomeOf(err) != client.OK {
+		return err
+	}
+	_, err = s.client.Put(ctx, e.Key, e.Value, client.IfAbsent())
 	return err
 }
 

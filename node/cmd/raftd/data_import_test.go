@@ -92,6 +92,43 @@ func TestAWriteOntoAHeldLockGetsAdviceForTheCommandLine(t *testing.T) {
 	succeed(t, m, "import", export)
 }
 
+func TestPlainDataThatResemblesALockIsImportedBesideOne(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	m.ask(200, "PUT", "/v1/kv/job/held?ttl=1h", `{"token":0}`, "Raft-Lock", "true", "If-None-Match", "*")
+	m.ask(200, "PUT", "/v1/kv/job/old", "replaced")
+	line := func(key string) string {
+		return `{"key":"` + key + `","value":"{\"token\":1}","ttl_ms":3600000}` + "\n"
+	}
+
+	report := succeed(t, m, "import", saved(t, line("job/new")+line("job/old")+line("other")))
+	listed := succeed(t, m, "list", "--json")
+	if report != "3\n" || strings.Count(listed, `{\"token\":1}`) != 3 || strings.Count(listed, `"lock":true`) != 1 {
+		t.Errorf("the import printed %q, and left %s", report, listed)
+	}
+}
+
+func TestPlainDataThatResemblesALockNeverReplacesOne(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	m.ask(200, "PUT", "/v1/kv/job/held?ttl=1h", `{"token":0}`, "Raft-Lock", "true", "If-None-Match", "*")
+	export := saved(t, `{"key":"job/held","value":"{\"token\":1000}","ttl_ms":3600000}`)
+
+	for want, args := range map[string][]string{
+		"belongs to a lock": {"import", export},
+		"omit --ttl":        {"put", "--ttl", "1h", "job/held", `{"token":1000}`},
+	} {
+		var said strings.Builder
+		code := run(append(args, "--nodes", m.address, "--timeout", "1m"), &said, &said)
+		if code != exitFailure || !strings.Contains(said.String(), want) {
+			t.Errorf("raftd %s exited with %d: %s", args[0], code, &said)
+		}
+	}
+	if listed := succeed(t, m, "list", "--json"); !strings.Contains(listed, `"lock":true`) {
+		t.Errorf("the lock is gone: %s", listed)
+	}
+}
+
 func TestAnExportIsTheSameHoweverItWasSaved(t *testing.T) {
 	const first, second = `{"key":"ä","version":7,"content_type":"text/plain","value":"a\r\nb"}`, `{"key":"b","base64":"/w==","ttl_ms":5000,"expires_in_ms":1}`
 	const lines = first + "\n" + second + "\n"
