@@ -69,7 +69,7 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 	case c.missed != nil && len(c.Reports) == 0 && !c.Symptom.Loses():
 		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
 	case c.missed != nil && !c.FaultBegan(0, c.At) && c.isUndisturbed(c.missed.Write.Call, c.At):
-		hints = append(hints, "No fault or election came between the write and the wrong reply. "+candidatesWithoutFaults(c.missed.Wrong))
+		hints = append(hints, "No "+c.visibleDisturbances()+" came between the write and the wrong reply. "+candidatesWithoutFaults(c.missed.Wrong))
 	case !slices.Contains(damage, c.Symptom):
 	case c.divergedAtSnapshot() != "":
 		hints = append(hints, c.divergedAtSnapshot()+" had a new snapshot, or had restarted from one, when its state first differed. "+
@@ -83,6 +83,14 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 		hints = append(hints, "Adding commit and last_index to the status would show whether a log loses a committed entry.")
 	}
 	return hints
+}
+
+// visibleDisturbances names what the record of a run can rule out. If it names no leader, it doesn't show elections either.
+func (t *trace) visibleDisturbances() string {
+	if len(t.Elections) == 0 {
+		return "fault"
+	}
+	return "fault or election"
 }
 
 // candidatesWithoutFaults says where a healthy cluster can go wrong between a write and a later operation.

@@ -82,6 +82,15 @@ func TestAWriteThatNeverShowsIsNotBlamedOnALateApply(t *testing.T) {
 	requireTold(t, d, "applied wrongly, late or not at all")
 }
 
+func TestARunWithoutAStatusRulesOutNoElection(t *testing.T) {
+	run := failover(put("n1", "b", 500), get("n1", "a", 600), final("a"))
+	run.Samples = nil
+	v := earliest(t, run)
+	v.Symptom = anomaly.LostWrite
+
+	requireTold(t, Explain(run, v), "No fault came between the write and the wrong reply")
+}
+
 func TestAReadAtAnIsolatedFollowerDoesNotShowThatReadsSkipTheLog(t *testing.T) {
 	redirected := elsewhere(absent(get("n3", "", 500)))
 	cut := failover().Scheduled[0]
