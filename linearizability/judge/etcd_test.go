@@ -166,6 +166,17 @@ func TestTwoOverlappingWritesOfEtcdWithOneRevisionAreNamed(t *testing.T) {
 	})
 }
 
+func TestAWrongReadOfEtcdIsNotBlamedOnAWriteAfterATimeout(t *testing.T) {
+	const timeout = `"Error":"context deadline exceeded"`
+	report := afterTwoWrites(
+		etcdTxn("", timeout, etcdPut("x", "4", 0)),
+		etcdTxn("", timeout, etcdPut("y", "5", 0)),
+		etcdWrite(5, etcdPut("y", "6", 0)),
+		etcdList("", 5, 2, "x 1 2 1", "y 6 5 3"),
+	)
+	ask(t, map[string]question{"an old value": {report, Options{}, "FAIL", "range a..z (line 6) returned"}})
+}
+
 func TestAFailOfEtcdSaysWhatTheStoreHeld(t *testing.T) {
 	const heldX = `for the key "x", but at revision 3 the store held "2" (version 2, written at revision 3)`
 	const deleteX = `{"Type":"delete-operation","Delete":{"Key":"x"}}`
