@@ -161,17 +161,15 @@ func (g *guard) take(c *guarded, names lookups, p queued) {
 // learn notes the names of an address, and opens the ports that the project allows for them. The caller holds g.mu.
 func (g *guard) learn(address netip.Addr, names ...string) {
 	g.monitor.Name(address, names...)
-	for _, name := range names {
-		for _, port := range g.OpenPorts(name) {
-			to := netip.AddrPortFrom(address, port)
-			if slices.Contains(g.allowed, to) {
-				continue
-			}
+	for _, port := range openPorts(g.Access, names) {
+		to := netip.AddrPortFrom(address, port)
+		if slices.Contains(g.allowed, to) {
+			continue
+		}
 
-			g.allowed = append(g.allowed, to)
-			for _, c := range g.guarded {
-				g.fail(rules.Allow(c.filter, g.Guard, to))
-			}
+		g.allowed = append(g.allowed, to)
+		for _, c := range g.guarded {
+			g.fail(rules.Allow(c.filter, g.Guard, to))
 		}
 	}
 }

@@ -47,8 +47,16 @@ func newLookups(guard containers.Guard, monitor *egress.Monitor, a arrival) look
 	return l
 }
 
-func (l lookups) isAllowed(spellings []string) bool {
-	return slices.ContainsFunc(spellings, func(host string) bool { return len(l.OpenPorts(host)) > 0 })
+func (l lookups) isAllowed(spellings []string) bool { return len(openPorts(l.Access, spellings)) > 0 }
+
+// openPorts returns the ports that the project allows under one name of a host, and declares optional under none.
+func openPorts(access egress.Access, names []string) (ports []uint16) {
+	for _, name := range names {
+		ports = append(ports, access.OpenPorts(name)...)
+	}
+	return slices.DeleteFunc(ports, func(port uint16) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return access.IsOptional(egress.Destination{Host: name, Port: port}) })
+	})
 }
 
 // allowedIn returns the addresses in an answer about an allowed host, including those at the end of a CNAME chain.
@@ -98,6 +106,9 @@ func (l lookups) resolve(packet []byte) resolution {
 		reply.RCode = dnsmessage.RCodeNameError
 	} else {
 		reply.Answers = l.monitor.Answer(l.service, spellings[0], m.Questions[0])
+		for _, decoy := range reply.Answers { // a declaration need not have the search domains of this machine
+			l.monitor.Name(address(decoy), spellings...)
+		}
 	}
 
 	body, err := reply.Pack()

@@ -95,3 +95,21 @@ func TestOnlyANameOutsideTheCopyGetsADecoy(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOptionalDestinationStaysBlockedWithOrWithoutASearchDomain(t *testing.T) {
+	for optional, allowed := range map[string]string{"traces.corp.example": "*", "traces": "*.corp.example"} {
+		config := containers.Guard{Allowed: []egress.Destination{{Host: allowed, Port: 443}}, Optional: []egress.Destination{{Host: optional}}}
+		names := newLookups(config, egress.NewMonitor(config.Rules), arrival{ResolvConf: "nameserver 127.0.0.11\nsearch corp.example\n"})
+
+		r := names.resolve(query(t, "127.0.0.11", "traces.corp.example", dnsmessage.TypeA))
+		var m dnsmessage.Message
+		if r.passes || m.Unpack(datagramData(r.answer)) != nil {
+			t.Fatalf("the query gets no decoy, although %s is optional", optional)
+		}
+
+		names.monitor.Blocked("api", netip.AddrPortFrom(address(m.Answers[0]), 443))
+		if q := names.monitor.Question(); q.IsOpen() {
+			t.Errorf("although %s is optional, %s", optional, q.Why())
+		}
+	}
+}
