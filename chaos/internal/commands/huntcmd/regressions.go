@@ -61,7 +61,7 @@ func (h *options) runRegressions(ctx context.Context, stdout io.Writer) (results
 		results = append(results, summary.Regression{
 			File: row.Plan.ScheduleFile, Verdict: row.Verdict, Reason: row.Reason, Dir: row.Dir, Repeat: h.command(row.Plan.ScheduleFile),
 			Known: h.AcceptsRegression(row.Plan.Schedule, row.Result),
-		})
+		}.WithQuestionsOf(row.Result))
 	}
 	return results
 }

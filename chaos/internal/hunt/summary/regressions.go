@@ -23,6 +23,17 @@ type Regression struct {
 	Repeat  string          `json:"repeat"`
 }
 
+// WithQuestionsOf leaves an accepted regression test undecided if its run has raised a question. Only a declaration answers that, because
+// it may be about a second bug.
+func (r Regression) WithQuestionsOf(run verdict.Result) Regression {
+	if question := slices.IndexFunc(run.Checks, verdict.Check.IsQuestion); r.Known && question >= 0 {
+		r.Known = false
+		r.Verdict = verdict.Unknown
+		r.Reason = run.Checks[question].Reason
+	}
+	return r
+}
+
 func (r Regression) isFailed() bool { return r.Verdict == verdict.Fail && !r.Known }
 
 func (r Regression) isUndecided() bool {

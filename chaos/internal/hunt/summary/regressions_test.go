@@ -3,6 +3,7 @@ package summary
 import (
 	"testing"
 
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 )
 
@@ -26,6 +27,20 @@ func TestARegressionTestOverrulesOnlyAMilderVerdict(t *testing.T) {
 
 		if s.weighRegressions(); s.Verdict != c.want {
 			t.Errorf("a search with %s and %+v: got %s, want %s", c.search, c.regression, s.Verdict, c.want)
+		}
+	}
+}
+
+func TestAKnownFindingDoesNotAnswerTheQuestionOfARegressionTest(t *testing.T) {
+	for check, want := range map[string]verdict.Verdict{checklist.ServiceExits: verdict.Unknown, checklist.Coverage: verdict.Pass} {
+		for _, ofRun := range []verdict.Verdict{verdict.Fail, verdict.Unknown} {
+			var run verdict.Result
+			run.Checks = []verdict.Check{{Name: check, Verdict: verdict.Unknown}}
+			s := Summary{Verdict: verdict.Pass, Regressions: []Regression{Regression{Verdict: ofRun, Known: true}.WithQuestionsOf(run)}}
+
+			if s.weighRegressions(); s.Verdict != want {
+				t.Errorf("an accepted %s with the open check %q: got %s, want %s", ofRun, check, s.Verdict, want)
+			}
 		}
 	}
 }
