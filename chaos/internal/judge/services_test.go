@@ -81,6 +81,31 @@ func TestThePrintedLineOfAnExitAcceptsNoOtherError(t *testing.T) {
 	}
 }
 
+func TestThePrintedLineOfALoggedCrashAcceptsNoOther(t *testing.T) {
+	const ofThread = "Exception in thread Thread-1 (work):\nTraceback (most recent call last):\n  File \"a.py\", line 2, in work\n"
+	for _, declared := range []string{
+		ofThread + "psycopg2.OperationalError: server closed the connection unexpectedly\n",
+		ofThread + "ConnectionRefusedError: [Errno 111] Connection refused\n",
+		"Exception in thread \"pool-1\" io.s3.Unavailable\n\tat shop.Worker.run(Worker.java:3)\n",
+	} {
+		r := logging(declared)
+		r.Ends.Deliberate = printedFor(t, r)
+		wantVerdict(t, r, verdict.Pass)
+
+		for _, other := range []string{"Segmentation fault\n", "ReferenceError: ECONNREFUSED is not defined\n"} {
+			r.NodeLogs[0].Text = other
+			wantVerdict(t, r, verdict.Unknown)
+		}
+	}
+}
+
+func TestThePrintedLineOfALoggedCrashWorksAfterAWiderPattern(t *testing.T) {
+	r := logging("Segmentation fault\n")
+	r.Ends.Deliberate = regexp.MustCompile("^api")
+	r.Ends.Deliberate = printedFor(t, r)
+	wantVerdict(t, r, verdict.Pass)
+}
+
 func TestThePanicOfAnExitNeedsNoSecondDeclaration(t *testing.T) {
 	r := exiting("panic: no database\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:30 +0x25\n", 2)
 	r.Ends.Deliberate = regexp.MustCompile("no database")
@@ -145,4 +170,14 @@ func TestASegfaultBehindTheScriptOfANodeNeedsADeclaration(t *testing.T) {
 
 	r.Ends.Deliberate = printedFor(t, r)
 	wantVerdict(t, r, verdict.Pass)
+}
+
+func TestTheDeclaredExitOfANodeHidesOnlyTheSignalsThatItMayHaveChosen(t *testing.T) {
+	for line, want := range map[string]verdict.Verdict{"Segmentation fault\n": verdict.Unknown, "Aborted\n": verdict.Pass} {
+		r := savedRecord(t, "log-network-excused")
+		r.Ends = &exits.Record{WarmUp: &exits.WarmUp{}, Deliberate: regexp.MustCompile("no quorum")}
+		r.Ends.Exits = []exits.Exit{{Node: r.NodeLogs[0].Node, At: time.Second, Code: 1, Line: "no quorum"}}
+		r.NodeLogs[0].Text += line
+		wantVerdict(t, r, want)
+	}
 }

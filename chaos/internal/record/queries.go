@@ -60,7 +60,7 @@ func (r *Record) KnowsLeader() bool {
 // IsCalm reports whether the schedule has no faults, for example because the user tries a new client.
 func (r *Record) IsCalm() bool { return len(r.Planned) == 0 && len(r.Faults) == 0 }
 
-// BrokeOff reports whether the lab could not finish the run. A blocked attempt only ends it early, like an interrupt.
+// BrokeOff reports whether the lab could not finish the run.
 func (r *Record) BrokeOff() bool { return r.Failed.Run != "" }
 
 // NodeBound is the time that a single node has to get back to work.

@@ -137,10 +137,11 @@ func crashesIn(rec *record.Record, log record.NodeLog) []panics.Crash {
 	}
 
 	// A node may restart its server in a script. If it has exited instead, Healed has the verdict.
-	if slices.ContainsFunc(rec.JudgedExits(), func(e exits.Judged) bool { return e.Node == log.Node && e.Verdict != exits.Injected }) {
-		return nil
-	}
-	return sets.Filter(panics.Deaths(log.Text), func(c panics.Crash) bool { return c.Signal != "SIGKILL" }) // the lab sends that one
+	exited := rec.JudgedExits()
+	return sets.Filter(panics.Deaths(log.Text), func(c panics.Crash) bool {
+		mayBeOfLab := c.Signal == "SIGKILL"
+		return !mayBeOfLab && !slices.ContainsFunc(exited, exits.LoggedCrash{Crash: c, Node: log.Node}.IsDeathIn)
+	})
 }
 
 // isAtMemoryLimit reports whether the kernel may have killed a process at a limit that the lab has set.

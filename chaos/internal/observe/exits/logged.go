@@ -24,19 +24,37 @@ const errorMax = 100
 
 // kind returns the signal, the name of the error, or else the start of its message.
 func (c LoggedCrash) kind() string {
-	return cmp.Or(c.Signal, errorName(c.Error), humanize.ShortenWords(c.Error, errorMax))
+	if name := cmp.Or(c.Signal, errorName(c.Error)); name != "" {
+		return name
+	}
+
+	message := humanize.ShortenWords(c.Error, errorMax)
+	if PatternOf(message) == "" { // the prefix alone would accept each crash
+		return "an error without a message"
+	}
+	return message
 }
 
 func (c LoggedCrash) prefix() string { return serviceOf(c.Node) + " logged:" }
 
 // Pattern returns a declaration that accepts the crash, and little else. It is the same for each occurrence.
 func (c LoggedCrash) Pattern() string {
-	return "^" + regexp.QuoteMeta(c.prefix()) + ".*" + withoutQuotes(PatternOf(c.kind()))
+	start := "^" + regexp.QuoteMeta(c.prefix())
+	if name := errorName(c.Error); name != "" { // PatternOf would drop a name with a digit, such as psycopg2.OperationalError
+		return start + " " + regexp.QuoteMeta(name)
+	}
+	return start + ".*" + withoutQuotes(PatternOf(c.kind()))
 }
 
 // IsDeclaredIn needs a pattern that begins with "worker logged:". The declaration of an exit may share a word with the crash.
 func (c LoggedCrash) IsDeclaredIn(pattern *regexp.Regexp) bool {
-	return pattern != nil && strings.HasPrefix(pattern.FindString(c.prefix()+" "+c.kind()), c.prefix())
+	if pattern == nil {
+		return false
+	}
+
+	longest := *pattern
+	longest.Longest() // otherwise an earlier alternative, such as ^worker, would hide the right one
+	return strings.HasPrefix(longest.FindString(c.prefix()+" "+c.kind()), c.prefix())
 }
 
 // IsPartOf reports whether the crash is only the way in which a service has made an exit, so that the verdict on this exit covers it.
@@ -53,6 +71,17 @@ func (c LoggedCrash) IsPartOf(e OfService) bool {
 		return false
 	}
 	return isLastWords || isLastReport || e.Crash != "" && strings.Contains(c.Error, e.Crash)
+}
+
+// IsDeathIn reports whether the verdict on the exit of a node stands for this death by a signal too. Whatever explains the exit of a
+// script, it doesn't explain a segfault of the server behind it.
+func (c LoggedCrash) IsDeathIn(j Judged) bool {
+	if j.Node != c.Node || j.Verdict == Injected {
+		return false
+	}
+
+	death := Exit{Code: 128 + int(unix.SignalNum(c.Signal))}
+	return !j.IsExplained() || death.mayBeChosen() || j.Code == death.Code
 }
 
 func (c LoggedCrash) String() string {

@@ -35,13 +35,16 @@ func Crashes(log string) (all []Crash) {
 
 	lines := linesOf(log)
 	for i, line := range lines {
-		// Python prints an exception that the program has caught, if its handler raises another one.
-		wasCaught := i+1 < len(lines) && strings.Contains(lines[i+1], "During handling of the above exception")
-		if text := ProgrammingError(line); text != "" && !isReported[text] && !wasCaught {
+		if text := ProgrammingError(line); text != "" && !isReported[text] && !wasCaught(lines, i) {
 			all = append(all, Crash{Line: line, Error: text})
 		}
 	}
 	return append(all, Deaths(log)...)
+}
+
+// wasCaught reports whether a line has an exception that Python prints only because its handler has raised another one.
+func wasCaught(lines []string, i int) bool {
+	return i+1 < len(lines) && strings.Contains(lines[i+1], "During handling of the above exception")
 }
 
 var (
@@ -68,7 +71,21 @@ var (
 
 // ProgrammingError returns the programming error in a line with its message, or an empty string.
 func ProgrammingError(line string) string {
-	if !containsAny(line, errorWords) || notAnError.MatchString(line) {
+	if !containsAny(line, errorWords) {
+		return ""
+	}
+
+	parts := linesOf(strings.ReplaceAll(line, `\n`, "\n")) // a structured log has a whole traceback in one line
+	for i, part := range parts {
+		if text := programmingErrorIn(part); text != "" && !wasCaught(parts, i) {
+			return text
+		}
+	}
+	return ""
+}
+
+func programmingErrorIn(line string) string {
+	if notAnError.MatchString(line) {
 		return ""
 	}
 
@@ -84,8 +101,7 @@ func ProgrammingError(line string) string {
 		return ""
 	}
 
-	text, _, _ := strings.Cut(line[from:], `\n`) // in a structured log, the stack follows
-	return strings.TrimSpace(text)
+	return strings.TrimSpace(line[from:])
 }
 
 func containsAny(text string, words []string) bool {

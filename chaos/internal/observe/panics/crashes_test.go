@@ -1,6 +1,9 @@
 package panics
 
-import "testing"
+import (
+	"strconv"
+	"testing"
+)
 
 func TestADeathByASignalIsFoundWhoeverReportsIt(t *testing.T) {
 	for line, want := range map[string]string{
@@ -62,7 +65,14 @@ func TestAProgrammingErrorIsFoundInEachLanguage(t *testing.T) {
 func TestAnExceptionThatPythonHasCaughtIsNoCrash(t *testing.T) {
 	const log = "IndexError: pop from empty list\n\nDuring handling of the above exception, another exception occurred:\n\n" +
 		"Traceback (most recent call last):\n  File \"a.py\", line 1, in connect\nConnectionRefusedError: [Errno 111] Connection refused\n"
-	if got := Crashes(log); len(got) > 0 {
+	if got := Crashes(log + `{"exc_info":` + strconv.Quote(log) + "}\n"); len(got) > 0 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestTheSourceCodeInAStructuredLogDoesNotHideItsError(t *testing.T) {
+	const line = `{"exc_info":"Traceback (most recent call last):\n    raise ValueError(message)\nValueError: negative balance\n"}`
+	if got, want := ProgrammingError(line), "ValueError: negative balance"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
