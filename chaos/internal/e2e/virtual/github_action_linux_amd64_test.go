@@ -88,6 +88,7 @@ func TestTheActionPassesOnOnlyWhatTheUserHasTyped(t *testing.T) {
 		"PROJECT=my shop:sync;SHARD=1/2":     "[hunt][my shop:sync][--shard][1/2]",
 		"BACKEND=virtual;FLAGS=--for 1m":     "[hunt][.][--backend][virtual][--for][1m]",
 		"FLAGS=--faults 'kill db' -f a.yml":  "[hunt][--faults][kill db][-f][a.yml]",
+		"FLAGS=--project shop":               "[hunt][.][--project][shop]",
 		"FLAGS=--system=.:sync --profile $X": "[hunt][--system=.:sync][--profile][$X]",
 	} {
 		env := append([]string{"PATH=" + bin + ":" + os.Getenv("PATH"), "BACKEND="}, strings.FieldsFunc(inputs, func(r rune) bool { return r == ';' })...)
