@@ -60,6 +60,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	}
 	all.Scenario = f.Scenario
 	all.Reused = f.Reused
+	all.KeepGoing = all.KeepGoing || f.KeepGoing // a hunt sets it without the flag
 	all.Declared = declared
 	all.Typed = given
 	if f.Seed != "" { // a command can set it without the flag

@@ -16,13 +16,18 @@ func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	findings := t.TempDir()
+	if err := os.WriteFile(filepath.Join(findings, "fixed.txt"), []byte("at 1s kill leader for 2s\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
 	for flag, keepsGoing := range map[string]bool{"--known=" + knownFile: true, "--not-promised=availability": true, "--not-promised=clocks": false} {
 		var h options
 		own := h.register()
 		flags := launch.NewFlags()
 		flags.Set.ParseErrorsAllowlist.UnknownFlags = true
 		own.ParseErrorsAllowlist.UnknownFlags = true
-		args := []string{"--system", "../../../../harness/examples/raft", "--backend", "virtual", flag}
+		args := []string{"--system", "../../../../harness/examples/raft", "--backend", "virtual", "--findings", findings, flag}
 		err := errors.Join(own.Parse(args), flags.Set.Parse(args))
 		if err != nil {
 			t.Fatal(err)
@@ -30,7 +35,10 @@ func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
 
 		_, err = h.plan(*flags, own)
 		if err != nil || h.request.KeepGoing != keepsGoing {
-			t.Errorf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
+			t.Fatalf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
+		}
+		if got := h.regressions[0].KeepGoing; got != keepsGoing {
+			t.Errorf("%s: the regression test has KeepGoing %v", flag, got)
 		}
 	}
 }
