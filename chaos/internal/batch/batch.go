@@ -55,6 +55,7 @@ type Row struct {
 	Elapsed time.Duration // in real time, with the build and the checks
 	IsBrief bool          // the run was in a pod, which returns only the verdict and its reason
 	Output  string        // what the run printed, if it has no directory for its LogFile
+	Columns Columns       // set if the rows of its batch were printed when their runs ended
 
 	story  report.Story // of a failed run of a cluster
 	routes routes       // of a run of the suite

@@ -34,12 +34,11 @@ func (t Table) Print(stdout io.Writer) {
 }
 
 func (t Table) scenarioLines() []string {
-	columns := ColumnsOf(sets.Map(t, func(row Row) Request { return row.Request }))
-	hasPrintedRows := columns != nil && slices.ContainsFunc(t, func(row Row) bool { return row.Tried })
+	isPrinted := func(row Row) bool { return row.Tried && row.Columns != nil }
 
 	switch {
-	case hasPrintedRows:
-		return sets.Map(sets.Filter(t, func(row Row) bool { return !row.Tried }), columns.Line)
+	case slices.ContainsFunc(t, isPrinted):
+		return sets.Map(sets.Filter(t, func(row Row) bool { return !row.Tried }), t[0].Columns.Line)
 	case t.isOfOneCluster():
 		return t.clusterLines()
 	}

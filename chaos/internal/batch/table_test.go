@@ -116,6 +116,7 @@ func TestARowSaysIfRaftlabsSearchHasDecidedAKey(t *testing.T) {
 func TestTheSuitePrintsItsWarningsAndLeavesItsLimitsToThePage(t *testing.T) {
 	row := ended("a", "raftd", chaos.Pass)
 	row.InSuite = true
+	row.Columns = ColumnsOf([]Request{row.Request})
 	row.Limits = []string{"a permanent limit"}
 	row.Warnings = []string{"a weakness"}
 

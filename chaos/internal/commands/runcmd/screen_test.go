@@ -86,3 +86,18 @@ func TestTheSuitePrintsEachRowOnceAndBeforeTheNextRunStarts(t *testing.T) {
 		t.Errorf("before the last run:\n%s\nin the end:\n%s", beforeLastRun, &said)
 	}
 }
+
+func TestACountedSuiteThatStopsInItsFirstRoundPrintsItsRows(t *testing.T) {
+	requests := batch.Repeated(suiteOfProcesses(t, overlay.Supported())[:2], 2, batch.NewSeeds)
+	t.Chdir(t.TempDir())
+
+	var said strings.Builder
+	table := several.RunShowingProgress(t.Context(), &said, batch.Batch{
+		Requests: requests, Execute: passWordily, Enough: func(batch.Row) bool { return true },
+	})
+	table.Print(&said)
+
+	if strings.Count(said.String(), "\n"+requests[0].Name+" ") != 1 {
+		t.Errorf("got:\n%s", &said)
+	}
+}

@@ -33,7 +33,12 @@ func RunShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) ba
 		progress.Finish(row)
 		return b.Enough(row)
 	}
-	return watched.Run(launch.WithNotices(ctx, progress.Notice))
+
+	table := watched.Run(launch.WithNotices(ctx, progress.Notice))
+	for i := range table {
+		table[i].Columns = progress.Columns
+	}
+	return table
 }
 
 // announceBatch prints what is about to be tested, and what the runs will do to a running cluster of the user.
