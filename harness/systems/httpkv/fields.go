@@ -32,7 +32,8 @@ func fieldsIn(text string) (fields []field) {
 
 // These match names in the form of snakeCase.
 var (
-	codeName     = regexp.MustCompile(`(^|_)(ok|success|status|state|code|result|ret|rc|err|errno|error|errors|reason|found|exists)(_|$)`)
+	codeName = regexp.MustCompile(`(^|_)(ok|success|state|code|rc|errors|reason|found|exists|outcome|fail(ed|ure)?|` +
+		`(status|result|ret|return|err|error)(code|no|num|val)?)(_|$)`)
 	leaderName   = regexp.MustCompile(`(^|_)leader`)
 	identityName = regexp.MustCompile(`(^|_)(id|uuid|node|member|server|host|addr|address|by|term|epoch)$`)
 	positionName = regexp.MustCompile(`(^|_)(index|idx|commit|revision|rev|version|seq|offset|time|timestamp|ts|at)$`)

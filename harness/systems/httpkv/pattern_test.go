@@ -44,6 +44,10 @@ var patternCases = map[string]patternCase{
 		means: confirmed, same: []string{`OK {"err":"OK","leader_hint":""}`},
 		want: `OK "err":"OK","leader_hint":""`, laterOther: `OK {"err":"OK","leader_hint":"n2"}`,
 	},
+	"a code whose name is one word": {
+		means: confirmed, same: []string{`OK {"retcode":0,"index":"5"}`, `OK {"retcode":0,"index":"6"}`},
+		want: `OK "retcode":0`, laterOther: `OK {"retcode":2,"index":"7"}`,
+	},
 	"a stated success": {
 		means: confirmed, same: []string{`200 {"shard":3,"success":true,"hint":""}`},
 		want: `200 "success":true`, later: `200 {"shard":4,"success":true}`, laterOther: `200 {"shard":3,"success":false,"hint":""}`,
