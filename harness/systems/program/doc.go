@@ -3,7 +3,7 @@
 // It tests a system with a client that is written in any language.
 //
 // The client is an executable. The client reads one operation per line as JSON from standard input, and writes one answer
-// per line as JSON to standard output. harness/docs/reference/client.md documents the protocol, with examples in Python and in shell.
+// per line as JSON to standard output. harness/docs/reference/client.md documents the protocol.
 //
 // # One process for all clients
 //
