@@ -19,7 +19,7 @@ var statusMethod = words("(get|query)?(node|raft|cluster|server)?(status|state|i
 var statusNames = map[string]*regexp.Regexp{
 	"role":       words("(node|raft|current)?(role|state|status)|(is)?leader"),
 	"node-id":    words("(node|member|server|self|my|raft)?(id|name|addr|address)|node|self|me"),
-	"leader-id":  words("(current|known|raft)?lead(er)?(node|member)?(id|name|addr|address|hint)?"),
+	"leader-id":  words("(current|known|raft)?lead(er)?(node|member)?(id|name|addr|address)?"), // no hint, which may be outdated
 	"term":       termName,
 	"commit":     words("(raft|last)?commit(ted)?(index|idx)?|raftindex"),
 	"applied":    words("(raft|last)?appl(ied|y)(log)?(index|idx)?"),
