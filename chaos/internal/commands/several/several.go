@@ -144,7 +144,7 @@ func Conclude(ctx context.Context, stdout io.Writer, table batch.Table) error {
 
 	_, noSource := mutants.ModuleRoot(".")
 	if worst == chaos.Pass && table[0].Subject == "raftd" && table[0].Plan.Mutant == "" && noSource == nil {
-		fmt.Fprintf(stdout, "next    see a failure: %s\n", cli.Typed([]string{"run", "default", "--mutant", "local-read"}))
+		fmt.Fprintf(stdout, "next    see a failure: %s\n", cli.Typed([]string{"run", "default", "--mutant", "deposed-leader-read"}))
 	}
 
 	io.WriteString(humanize.Raw(stdout), console.New(stdout).Verdict(worst))
