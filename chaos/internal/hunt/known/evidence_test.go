@@ -54,3 +54,24 @@ func TestNeedsFaultMustBeTrueOrFalse(t *testing.T) {
 		t.Errorf("got the error %v", err)
 	}
 }
+
+func TestAMisspeltCauseIsRefusedWithItsLine(t *testing.T) {
+	_, err := parse([]byte("findings:\n- check: linearizable\n  entries: ['*']\n  causes: [unconfirmed-raed]"))
+	if err == nil || !strings.HasPrefix(err.Error(), "line 4:") || !strings.Contains(err.Error(), "unconfirmed-read") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestEachCauseThatAReleaseHasWrittenIsRead(t *testing.T) {
+	const released = `
+  ack-before-apply, ack-before-commit, commit-past-match, eager-truncation, election-restriction, election-storm, falling-commit,
+  follower-read, forgotten-attempt, forgotten-session, leader-without-disk, no-check-quorum, old-term-commit, old-vote,
+  read-before-commit, refusal-after-append, refusing-leader, retry-without-key, reused-index, second-vote, stale-snapshot,
+  stale-term, stuck-apply, stuck-snapshot, unconfirmed-read, unheard-term, unsafe-lease, volatile-log, volatile-vote,
+  wrong-match-index`
+
+	_, err := parse([]byte("findings: [{check: linearizable, entries: ['*'], causes: [" + released + "]}]"))
+	if err != nil {
+		t.Error(err)
+	}
+}

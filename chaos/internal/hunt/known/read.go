@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/plaintext"
 	"raftlab/internal/text/suggest"
@@ -225,6 +226,9 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		cause, err := textOf(resolved(item), "a cause")
 		if err != nil {
 			return f, err
+		}
+		if names := diagnosis.CauseNames(); !slices.Contains(names, cause) {
+			return f, refuse(item, "%q is not a cause; %s", cause, suggest.Hint(cause, names, "copy the name from the "+FileName+" of a hunt"))
 		}
 		f.Causes = append(f.Causes, cause)
 	}

@@ -55,7 +55,7 @@ func limitOf(f huntlist.KnownFinding) string {
 func (l *Scenarios) knownClause() string {
 	var weaker, classes []string
 	for _, f := range l.Known {
-		if f.Runs > 0 && acceptsClass(f) {
+		if f.Runs > 0 && acceptsClass(f) && len(f.Causes) == 0 {
 			classes = sets.With(classes, strconv.Quote(f.Check))
 		}
 		weaker = sets.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
@@ -74,6 +74,19 @@ func (l *Scenarios) knownClause() string {
 // acceptsClass reports whether the finding of a cluster would accept many other bugs, under the usual faults.
 func acceptsClass(f huntlist.KnownFinding) bool {
 	return failure.Parse(f.Check).IsClass() && len(f.Faults.Special()) == 0 && !f.Expired
+}
+
+// classWarning says which other bugs such a finding would accept.
+func classWarning(f huntlist.KnownFinding) string {
+	switch {
+	case len(f.Causes) > 0:
+		return "this also accepts a failure without a proven cause, even from a new bug that logs no other error"
+	case !f.Fits(known.Evidence{WithoutFaults: true}):
+		return "under faults, this accepts the whole class of failures, even from a new bug that logs no other error"
+	case failure.Parse(f.Check).Kind == string(linearizability.LostWrite):
+		return "this accepts every lost write, even from a new bug; narrow it, for example with faults: [power-cut]"
+	}
+	return "this accepts the whole class of failures, even from a new bug that logs no other error"
 }
 
 // KnownLines returns a sentence for each known finding.
@@ -130,14 +143,8 @@ func (s *Summary) KnownLines() (lines []string) {
 		if ofCluster && f.Runs > 0 {
 			text += limitOf(f)
 		}
-		switch {
-		case !ofCluster || !acceptsClass(f):
-		case !f.Fits(known.Evidence{WithoutFaults: true}):
-			text += "; warning: under faults, this accepts the whole class of failures, even from a new bug that logs no other error"
-		case failure.Parse(f.Check).Kind == string(linearizability.LostWrite):
-			text += "; warning: this accepts every lost write, even from a new bug; narrow it, for example with faults: [power-cut]"
-		default:
-			text += "; warning: this accepts the whole class of failures, even from a new bug that logs no other error"
+		if ofCluster && acceptsClass(f) {
+			text += "; warning: " + classWarning(f)
 		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}

@@ -28,3 +28,12 @@ func TestALineWithAForeignFrameOrWithoutOneGetsItsReplacement(t *testing.T) {
 		}
 	}
 }
+
+func TestAFindingWithCausesIsNotSaidToAcceptTheWholeClass(t *testing.T) {
+	for want, causes := range map[string][]string{"the whole class": nil, "without a proven cause": {"unconfirmed-read"}} {
+		warning := classWarning(huntlist.KnownFinding{Check: "linearizable: stale-read", Causes: causes})
+		if !strings.Contains(warning, want) {
+			t.Errorf("with the causes %q, the warning is %q", causes, warning)
+		}
+	}
+}

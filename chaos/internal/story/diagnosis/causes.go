@@ -95,6 +95,18 @@ var rules = []rule{
 	{of(anomaly.TermFell), 0, anomaly.Restarted, lowerTerm, "a node's reported term decreased without a restart"},
 }
 
+// CauseNames returns the name of each cause. Files of known findings have these names, so none may be renamed or removed.
+func CauseNames() (names []string) {
+	for _, r := range rules {
+		names = append(names, r.cause.name)
+	}
+	for _, b := range stallBugs {
+		names = append(names, b.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // likelyCauses also returns the messages on which the causes rest, as lines for the story.
 func (c *incident) likelyCauses() (causes []Cause, sightings []Line) {
 	clues := c.clues()

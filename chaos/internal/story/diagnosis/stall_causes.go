@@ -32,6 +32,9 @@ var (
 		"Reject every request from an older term, even a PreVote, and reply with the current term."}
 )
 
+// stallBugs has each bug that stallCauses may return.
+var stallBugs = []bug{hastyCandidate, noCheckQuorum, leaderWithoutDisk, refusingLeader, stuckApply, stuckSnapshot, unheardTerm}
+
 // stallCauses returns the bug that the last statuses show, or nothing. That no candidate wins, or that a follower stays behind, shows none.
 func (c *incident) stallCauses() []Cause {
 	s := c.Stall
