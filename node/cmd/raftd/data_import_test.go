@@ -243,6 +243,15 @@ func TestNoPartOfAnExportIsImported(t *testing.T) {
 	}
 }
 
+func TestAnExportWithoutItsFirstKeyIsRefused(t *testing.T) {
+	const tail = `{"key":"b","value":"2"}` + "\n" + `{"key":"c","value":"3","export":"last"}` + "\n"
+
+	_, err := parseExport(strings.NewReader(tail))
+	if err == nil || !strings.Contains(err.Error(), `without the one that has "export":"first"`) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestTheExportOfATreeOfAnySizeIsImportedAndHasOneLineForEachKey(t *testing.T) {
 	t.Parallel()
 	m := start(t, "", t.TempDir())

@@ -50,7 +50,7 @@ func parseExport(text io.Reader) (*export, error) {
 	keys := new(export)
 	reader := newExportReader(text)
 	lines := map[[12]byte]int32{} // by the hash of a key, which may have 512 bytes
-	unfinished := 0               // exports with a first key and no last one
+	unfinished := 0               // the marks of first keys, less those of last keys
 
 	for {
 		line, err := reader.next()
@@ -88,9 +88,13 @@ func parseExport(text io.Reader) (*export, error) {
 		}
 	}
 
-	if unfinished > 0 {
+	if unfinished != 0 {
+		missing := exportLast
+		if unfinished < 0 {
+			missing = exportFirst
+		}
 		return nil, fmt.Errorf("the export is incomplete: it ends after %d keys, without the one that has \"export\":%q. "+
-			"Export again, or if you removed keys on purpose, pass the rest through jq 'del(.export)'", len(lines), exportLast)
+			"Export again, or if you removed keys on purpose, pass the rest through jq 'del(.export)'", len(lines), missing)
 	}
 	keys.closeBatch()
 	return keys, nil
