@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/commands/exit"
 	"raftlab/chaos/internal/commands/several"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
@@ -23,6 +25,10 @@ func (h *options) planRegressions(run launch.Flags, p *launch.Plan) ([]*launch.P
 	isOtherJobsDuty := h.Shard.Number > 1 || h.part.IsPart()
 	if h.findings == noFindings || isOtherJobsDuty {
 		return nil, nil
+	}
+
+	if err := checkFindings(h.findings); err != nil {
+		return nil, err
 	}
 
 	run.Reused = p.OldBinary != "" || p.OldImage != "" // otherwise a schedule without an upgrade would be refused
@@ -45,6 +51,23 @@ func (h *options) planRegressions(run launch.Flags, p *launch.Plan) ([]*launch.P
 			err, run.ScheduleFile, noFindings)
 	}
 	return plans, nil
+}
+
+// checkFindings refuses a value of --findings that leads to no schedule.
+func checkFindings(path string) error {
+	if path == "" {
+		return nil
+	}
+
+	const advice = "to hunt without regression tests, pass --findings " + noFindings
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return exit.Usage("--findings: %w; %s", err, advice)
+	case info.IsDir() && !several.HasSchedules(path):
+		return exit.Usage("--findings: %s has no *.txt files; %s", path, advice)
+	}
+	return nil
 }
 
 // runRegressions keeps their runs in the hunt's directory.
