@@ -37,6 +37,10 @@ var hostPattern = regexp.MustCompile(`^[a-z0-9_.*-]+$`)
 
 // ParseDestination reads HOST:PORT, or a host alone.
 func ParseDestination(text string) (Destination, error) {
+	if strings.Contains(text, "://") {
+		return Destination{}, fmt.Errorf("%q is a URL; leave out the scheme, and write only a host and a port, such as db.example:5432", text)
+	}
+
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = text, "0"

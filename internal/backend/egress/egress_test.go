@@ -85,3 +85,14 @@ func TestAQuestionListsEachDestinationOnceAndRepeatsWhatIsDeclared(t *testing.T)
 		}
 	}
 }
+
+func TestVirtualTimeAsksOnlyForAnAllowanceThatTheProjectLacks(t *testing.T) {
+	for allowed, asks := range map[string]bool{"peer.example:8000": false, "*.example:8000": false, "peer.example:80": true} {
+		q := Question{Attempts: []Attempt{{"api", Destination{"peer.example", 8000}}}, InVirtualTime: true}
+		q.Declared.Allowed = declared(t, allowed)
+
+		if got := q.String(); strings.Contains(got, "x-raftlab: host-access:") != asks || !strings.Contains(got, "use containers") {
+			t.Errorf("with %s: %s", allowed, got)
+		}
+	}
+}

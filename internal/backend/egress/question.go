@@ -63,11 +63,24 @@ func (q Question) Why() string {
 // Answer is a line of x-raftlab that settles a Question, and the case in which it is the right one.
 type Answer struct{ Condition, Line string }
 
-// Answers returns the line that keeps the destinations blocked, and the one that allows them.
+// NeedsContainers reports whether the project already allows each attempt, so that only virtual time has blocked it.
+func (q Question) NeedsContainers() bool {
+	isUndeclared := func(a Attempt) bool {
+		return !slices.Contains(q.Declared.Services, a.Service) && !slices.Contains(q.Declared.OpenPorts(a.Host), a.Port)
+	}
+	return q.InVirtualTime && !slices.ContainsFunc(q.Attempts, isUndeclared)
+}
+
+// Answers returns the line that keeps the destinations blocked, and the one that allows them unless the project has it already.
 func (q Question) Answers() []Answer {
 	all := q.Declared
 	all.Optional = slices.Concat(all.Optional, q.destinations())
 	all.Allowed = slices.Concat(all.Allowed, q.destinations())
+
+	if q.NeedsContainers() {
+		const condition = "Virtual time cannot reach what " + AllowedField + " allows, so use containers. If the destinations can stay blocked,"
+		return []Answer{{condition, all.OptionalLine()}}
+	}
 
 	allow := "To allow them,"
 	if q.InVirtualTime {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,9 @@ type HostAccess struct {
 	declared egress.Access
 }
 
+// addressPattern matches an IPv4 address in which stars may replace digits, such as 10.0.0.*.
+var addressPattern = regexp.MustCompile(`^[*.]*\d[\d*.]*$`)
+
 // ReadHostAccess reads the two fields of x-raftlab. It refuses a value that names neither services nor destinations, and a project in which
 // the guard could not tell a service from an allowed one.
 func ReadHostAccess(project *types.Project) (HostAccess, error) {
@@ -47,11 +51,13 @@ func ReadHostAccess(project *types.Project) (HostAccess, error) {
 		switch {
 		case slices.Contains(services, word):
 			h.declared.Services = append(h.declared.Services, word)
-		case noPort != nil:
+		case noPort != nil && !strings.Contains(word, "://"):
 			return h, fmt.Errorf("x-raftlab: %s names the service %q, which is not in the project (a destination needs a port); %s",
 				xraftlab.HostAccess, word, suggest.Hint(word, services, ""))
 		case invalid != nil:
 			return h, fmt.Errorf("x-raftlab: %s: %w", xraftlab.HostAccess, invalid)
+		case strings.Contains(to.Host, "*") && addressPattern.MatchString(to.Host): // the guard opens only whole addresses
+			return h, fmt.Errorf("x-raftlab: %s: %q would allow nothing, because * only matches names; list each address", xraftlab.HostAccess, word)
 		default:
 			h.declared.Allowed = append(h.declared.Allowed, to)
 		}

@@ -17,19 +17,25 @@ func readAccess(t *testing.T, text string) (HostAccess, error) {
 func TestHostAccessMustNameServices(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"api,worker":          "<nil>",
-		"api, tool":           "<nil>",
-		"[api, worker]":       "<nil>",
-		`""`:                  "<nil>",
-		"":                    "<nil>",
-		"wroker":              `"wroker", which is not in the project`,
-		"api;worker":          `"api;worker", which is not in the project`,
-		"api,db.example:5432": "<nil>",
-		"db.example":          "a destination needs a port",
-		"db.example:http":     "is not a destination",
-		"true":                "must name services",
-		"{api: false}":        "must name services",
-		"[[api, queue]]":      "must name services",
+		"api,worker":           "<nil>",
+		"api, tool":            "<nil>",
+		"[api, worker]":        "<nil>",
+		`""`:                   "<nil>",
+		"":                     "<nil>",
+		"wroker":               `"wroker", which is not in the project`,
+		"api;worker":           `"api;worker", which is not in the project`,
+		"api,db.example:5432":  "<nil>",
+		"db.example":           "a destination needs a port",
+		"db.example:http":      "is not a destination",
+		"http://db.example:80": "leave out the scheme",
+		"http://db.example":    "leave out the scheme",
+		"'10.0.0.*:5432'":      "list each address",
+		"10.0.0.7:5432":        "<nil>",
+		"'*.db1.example:80'":   "<nil>",
+		"'*:443'":              "<nil>",
+		"true":                 "must name services",
+		"{api: false}":         "must name services",
+		"[[api, queue]]":       "must name services",
 	} {
 		_, err := readAccess(t, "services: {api: {image: a}, worker: {image: a}, tool: {image: a, profiles: [debug]}}\nx-raftlab:\n  host-access: "+value)
 		if !strings.Contains(fmt.Sprint(err), want) {

@@ -16,5 +16,8 @@ func Destinations(rec *record.Record) check.Report {
 
 	c := check.Report{Looked: humanize.Count(len(rec.Blocked.Attempts), "blocked connection")}
 	c.Lacks(declare.Missing{Why: "only you know whether the project needs them", Field: egress.OptionalField, Blocked: rec.Blocked})
+	if rec.Blocked.NeedsContainers() {
+		return c.Inconclusive(rec.Blocked.Why() + "; use containers instead of virtual time, or declare each in " + egress.OptionalField)
+	}
 	return c.Inconclusive(rec.Blocked.Why() + "; declare each in " + egress.OptionalField + " or " + egress.AllowedField)
 }
