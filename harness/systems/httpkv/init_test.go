@@ -98,6 +98,18 @@ func TestInitWritesOrMentionsEachFieldOfAStatus(t *testing.T) {
 	}
 }
 
+func TestTheTrialRefusesANodeIDThatTwoNodesShare(t *testing.T) {
+	testenv.Long(t) // the trial waits for the IDs to change
+	p := startWithHeaders(t)
+	store := p.initialise(t)
+	store.Paths.NodeID, store.Paths.LeaderID = "raftTerm", "raftTerm"
+
+	_, err := store.Try(t.Context(), p.cluster)
+	if !strings.Contains(fmt.Sprint(err), "have the same value at raftTerm") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestTheLeaderIsTheNodeWhoseIDEqualsThatOfTheLeader(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"id":"17237436991929493444","leader":"17237436991929493444","term":2}`: "leader",

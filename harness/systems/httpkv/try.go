@@ -488,7 +488,7 @@ func (t *trial) tryStatus(ctx context.Context) (err error) {
 // hasLabel matches a text such as state=leader, which is more than a role or its code.
 var hasLabel = regexp.MustCompile(`[\s:=]`)
 
-// askStatuses returns nil if a node is the leader, and each path is in the status of some node.
+// askStatuses returns nil if a node is the leader, no two share an ID, and each path is in the status of some node.
 func (t *trial) askStatuses(ctx context.Context) error {
 	s := t.store
 	if !s.Paths.hasRole() {
@@ -497,6 +497,7 @@ func (t *trial) askStatuses(ctx context.Context) error {
 
 	var roles, found []string
 	var sample, failure exchange
+	nodeWithID := map[string]string{}
 	for _, node := range t.nodes {
 		e := t.askStatus(ctx, node)
 		servesClients := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.node == node && put.reply != nil })
@@ -512,6 +513,14 @@ func (t *trial) askStatuses(ctx context.Context) error {
 		found = append(found, paths...)
 		roles = append(roles, status.Role)
 		sample = e
+
+		if slices.Contains(paths, "node-id") {
+			id, _ := parseDocument(e.reply.body).text(s.Paths.NodeID)
+			if other, isTaken := nodeWithID[id]; isTaken { // both would seem to be the leader at once
+				return s.wrong("node-id", "%s and %s have the same value at %s, but each node needs its own ID · %s", other, node, s.Paths.NodeID, e)
+			}
+			nodeWithID[id] = node
+		}
 	}
 	if sample.reply == nil || failure.reply != nil && t.isThorough {
 		return s.wrong("status", "the node returned no status · %s", failure)
