@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/harness/grpc"
 	"raftlab/internal/harness/grpc/guess"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -83,7 +84,9 @@ func noteAboutFields(lines []Line) []string {
 	if len(lines) == 0 {
 		return nil
 	}
-	return []string{"the status has more fields that enable checks; add each one that means what raftlab help client says: " + joined(lines)}
+
+	const note = "the status has more fields that enable checks; add each one that means what %s help client says: %s"
+	return []string{fmt.Sprintf(note, ownname.Command(), joined(lines))}
 }
 
 func (s *statusSearch) askAll(ctx context.Context) error {
