@@ -13,7 +13,7 @@ func TestTheStoryAndTheVerdictAreAboutTheSameKey(t *testing.T) {
 
 	_, said := withSeedOne(t, "run", "default", "--mutant", "local-read")
 
-	keys := regexp.MustCompile(`returns [^:]* for get ([^\s:]+).*FAIL linearizable: (\S+): `).FindStringSubmatch(said)
+	keys := regexp.MustCompile(`returns [^:]* for get ([^\s:,]+).*FAIL linearizable: (\S+): `).FindStringSubmatch(said)
 	if keys == nil || keys[1] != keys[2] {
 		t.Errorf("with the seed 1: %s", said)
 	}
