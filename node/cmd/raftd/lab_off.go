@@ -13,4 +13,8 @@ const labBuild = false
 
 func logOutput(stderr io.Writer) io.Writer { return stderr }
 
-func (*hooks) useLab(bool, *slog.Logger) {}
+type labLimits struct{}
+
+func parseLabLimits(string) (labLimits, error) { return labLimits{}, nil }
+
+func (*hooks) useLab(labLimits, *slog.Logger) {}

@@ -63,9 +63,9 @@ func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
 	}
 }
 
-func TestSmallLimitsNeedTheFlagLab(t *testing.T) {
-	out, err := command(t, "--lab-small-limits", "--data", "new")
+func TestLabLimitsNeedTheFlagLab(t *testing.T) {
+	out, err := command(t, "--lab-limits=sessions=40", "--data", "new")
 	if err == nil || !strings.Contains(out, "requires --lab") {
-		t.Errorf("raftd --lab-small-limits exited with %v and printed %s", err, out)
+		t.Errorf("raftd --lab-limits exited with %v and printed %s", err, out)
 	}
 }

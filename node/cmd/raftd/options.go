@@ -65,13 +65,14 @@ type options struct {
 	tlsCert, tlsKey, tlsCA string
 	tlsOptional            bool
 
-	lab bool
+	lab          bool
+	labLimitList string
+	labLimits    labLimits // the limits in `labLimitList`
 
-	smallLimits bool // see package lab
-	notLeader   string
-	peerProxy   string
-	logFormat   string
-	logLevel    slog.Level
+	notLeader string
+	peerProxy string
+	logFormat string
+	logLevel  slog.Level
 
 	warnings []string // about settings that have no effect
 }
@@ -170,7 +171,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.BoolVar(&o.tlsOptional, "tls-optional", false, "also accept plaintext connections, and use plaintext with peers that don't have TLS yet; only for enabling or disabling TLS in a running cluster")
 	flags.StringVar(&o.notLeader, "not-leader", "forward", "how a follower handles a write: `forward` it to the leader, or redirect the client")
 	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; requires a build with -tags lab")
-	flags.BoolVar(&o.smallLimits, "lab-small-limits", false, "with --lab: remember only a few idempotency keys, and refuse writes after a small backlog; set it on all nodes or on none")
+	flags.StringVar(&o.labLimitList, "lab-limits", "", "with --lab: `name=value,...` to replace the limits sessions (remembered idempotency keys; the same on all nodes), backlog (bytes), requests, watches and connections")
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for peer connections")
 	flags.StringVar(&o.logFormat, "log", "text", "log `format`: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "minimum log `level`: debug, info, warn or error")
@@ -218,11 +219,16 @@ func (o *options) validate() error {
 	if err := o.addresses(); err != nil {
 		return err
 	}
-	if o.smallLimits && !o.lab {
-		return misused("--lab-small-limits is only for tests, and requires --lab")
+	if o.labLimitList != "" && !o.lab {
+		return misused("--lab-limits is only for tests, and requires --lab")
 	}
 	if o.lab && !labBuild {
 		return misused("--lab: this release build does not support the flag; run raftd-lab from `make build`, or build raftd with go build -tags lab")
+	}
+	var err error
+	o.labLimits, err = parseLabLimits(o.labLimitList)
+	if err != nil {
+		return misused("--lab-limits: %v", err)
 	}
 	if o.snapshotEntries < 0 || o.snapshotBytes < 0 || o.tailEntries < 0 {
 		return misused("--snapshot-entries %d, --snapshot-bytes %d and --tail-entries %d must not be negative", o.snapshotEntries, o.snapshotBytes, o.tailEntries)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -224,12 +225,14 @@ type hooks struct {
 	clock       clock.Clock   // nil: the system clock
 	handler     http.Handler  // serves the routes for raftlab; nil without --lab
 	retryWindow time.Duration // zero: the usual one
+
+	requestsMax, watchesMax, connectionsMax int // zero: the usual limit
 }
 
 func newHooks(o options, store *kv.Store, logger *slog.Logger) hooks {
 	h := hooks{store: store, machine: store}
 	if o.lab {
-		h.useLab(o.smallLimits, logger)
+		h.useLab(o.labLimits, logger)
 	}
 	return h
 }
@@ -294,13 +297,14 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	}
 	reportHold(held, node.Status().FormatLevel, logger)
 	metrics.stats = peers.Stats
+	connections := cmp.Or(hooks.connectionsMax, connectionsMax(o.heap))
 	handler, err = server.New(server.Config{
-		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
+		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connections,
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
-		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
+		WatchesPerConnection: watchesPerConnection(connections, openFilesMax()),
 		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics, o.tokenSources.invalidFiles), certificateMetrics(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
-		RetryWindow: hooks.retryWindow,
-		Open:        o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats, HeldLevel: held,
+		RetryWindow: hooks.retryWindow, InFlightMax: hooks.requestsMax, WatchesMax: hooks.watchesMax,
+		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats, HeldLevel: held,
 	})
 	if err != nil {
 		node.Stop()

@@ -16,7 +16,7 @@ import (
 func TestTheFailpointDelaysAsManyEntriesAsItsTermsSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logger := slog.New(slog.DiscardHandler)
-		m := NewMachine(kv.New(), false, logger)
+		m := NewMachine(kv.New(), Limits{}, logger)
 		h := Handler(NewClock(), m, new(Failpoint), logger)
 
 		for i, c := range []struct {
@@ -46,7 +46,7 @@ func TestTheFailpointDelaysAsManyEntriesAsItsTermsSay(t *testing.T) {
 func TestTheFailpointOfTheLogDelaysALine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var beforeLog Failpoint
-		h := Handler(NewClock(), NewMachine(kv.New(), false, nil), &beforeLog, slog.New(slog.DiscardHandler))
+		h := Handler(NewClock(), NewMachine(kv.New(), Limits{}, nil), &beforeLog, slog.New(slog.DiscardHandler))
 		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPut, logPath, strings.NewReader("sleep(300)")))
 
 		var written strings.Builder

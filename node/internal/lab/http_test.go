@@ -25,7 +25,7 @@ func ask(t *testing.T, h http.Handler, method, target string, want int) string {
 func TestTheClockIsChangedOverHTTP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewClock()
-		h := Handler(c, NewMachine(kv.New(), false, nil), new(Failpoint), slog.New(slog.DiscardHandler))
+		h := Handler(c, NewMachine(kv.New(), Limits{}, nil), new(Failpoint), slog.New(slog.DiscardHandler))
 		for _, step := range []struct {
 			method, query string
 			off           time.Duration
@@ -49,7 +49,7 @@ func TestTheClockIsChangedOverHTTP(t *testing.T) {
 
 func TestInvalidRequestsChangeNothing(t *testing.T) {
 	c := NewClock()
-	h := Handler(c, NewMachine(kv.New(), false, nil), new(Failpoint), slog.New(slog.DiscardHandler))
+	h := Handler(c, NewMachine(kv.New(), Limits{}, nil), new(Failpoint), slog.New(slog.DiscardHandler))
 	for _, query := range []string{"", "?jump=", "?jump=5", "?jump=2h", "?rate=0", "?rate=-1", "?rate=NaN", "?rate=1000", "?offset=fast", "?hands=3", "?jump=1s&jump=2s"} {
 		ask(t, h, "POST", clockPath+query, 400)
 	}

@@ -4,30 +4,22 @@ import (
 	"bytes"
 	"io"
 	"log/slog"
-	"time"
 
 	"raftlab/node/internal/kv"
 	"raftlab/raft"
-)
-
-// The flag --lab-small-limits selects these limits, which a run of a few seconds reaches.
-const (
-	SmallSessionsMax = 40               // in place of kv.SessionsMax
-	SmallRetryWindow = 15 * time.Second // in place of upkeep.RetryWindow; the lab's clients retry for 5 s
-	smallBacklogMax  = 4 << 10
 )
 
 // Machine is the state machine of a node with --lab. It records its writes, and raftlab can slow it down.
 type Machine struct {
 	*WriteRecorder
 	beforeApply Failpoint
-	smallLimits bool
+	limits      Limits
 	logger      *slog.Logger
 }
 
 // NewMachine returns a Machine that applies entries to s.
-func NewMachine(s *kv.Store, smallLimits bool, logger *slog.Logger) *Machine {
-	return &Machine{WriteRecorder: NewWriteRecorder(s), smallLimits: smallLimits, logger: logger}
+func NewMachine(s *kv.Store, limits Limits, logger *slog.Logger) *Machine {
+	return &Machine{WriteRecorder: NewWriteRecorder(s), limits: limits, logger: logger}
 }
 
 // dropsTraces begins each kv.DropTraces.
@@ -50,9 +42,4 @@ func (m *Machine) Restore(from io.Reader) error {
 }
 
 // BacklogMax returns the size of the unapplied entries above which the leader refuses writes, or zero for the usual limit.
-func (m *Machine) BacklogMax() uint64 {
-	if m.smallLimits {
-		return smallBacklogMax
-	}
-	return 0
-}
+func (m *Machine) BacklogMax() uint64 { return uint64(m.limits.Backlog) }

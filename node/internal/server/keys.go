@@ -41,11 +41,15 @@ type keyHandler struct {
 func newKeyHandler(common *shared, c Config) keyHandler {
 	connections := cmp.Or(c.ConnectionsMax, 1<<16)
 	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
+	watches := max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection)
+	if c.WatchesMax > 0 {
+		watches = min(watches, int64(c.WatchesMax))
+	}
 	return keyHandler{
 		shared: common, inFlightMax: int64(c.InFlightMax),
 		uploads: newBodyBudget(c.LargeValuesMax), renewals: newBodyBudget(kv.ValueBytesMax),
 		batchedPuts: semaphore.NewWeighted(int64(max(min(connections, c.InFlightMax)/2, batchPutsMax))),
-		waitingMax:  max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
+		waitingMax:  watches, readWeight: min(watches, int64(c.WatchesPerConnection)),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
 		streams: &sharedStreams{byName: map[streamName]*watchSet{}},

@@ -83,6 +83,8 @@ type Config struct {
 	LargeValuesMax int
 	// ConnectionsMax limits the connections to clients, so that file descriptors remain for the log and other nodes; 0 means no limit.
 	ConnectionsMax int
+	// WatchesMax lowers the number of open watches in raftd-lab, unless it is zero. They never get more than 7/16 of ConnectionsMax.
+	WatchesMax int
 	// WatchesPerConnection is the number of open watches that count as one connection; default: 1. A watch needs a file descriptor, but
 	// only a fifth of the memory.
 	WatchesPerConnection int

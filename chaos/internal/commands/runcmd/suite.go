@@ -231,7 +231,7 @@ func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
 		r.PorcupineSteps = porcupineSteps
 	}
 	if row.smallLimits {
-		r.NodeArgs = strings.TrimSpace(r.NodeArgs + " --lab-small-limits")
+		r.NodeArgs = strings.TrimSpace(r.NodeArgs + " --lab-limits=sessions=40,backlog=4096")
 	}
 	if row.patient {
 		r.OperationTimeout = cmp.Or(r.OperationTimeout, patience)
