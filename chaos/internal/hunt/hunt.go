@@ -183,7 +183,7 @@ func (s *State) concluded(interrupted bool) summary.Summary {
 	result.Unreached = s.reached.unreached()
 	result.Code = codeOf(s.code, s.reached)
 
-	isUntried := func(c huntlist.Cell) bool { return c.Status == ledger.Untried }
+	isUntried := func(c huntlist.Cell) bool { return c.Status == ledger.Pending }
 	endedWithList := s.Until == huntlist.UntilList && result.Scenarios != nil && !slices.ContainsFunc(result.Scenarios.Cells, isUntried)
 	hadRunsLeft := !endedWithList && (s.Runs == 0 || result.Ended() <= s.Runs)
 	result.Pace.OutOfTime = hadRunsLeft && !interrupted && !result.GaveUp

@@ -26,21 +26,21 @@ func (s *State) Tabulate(t *huntlist.List, books *ledger.Ledger, all []ledger.En
 	positions := map[string]int{}
 	for i, e := range all {
 		positions[e.Name()] = i + 1
-		if e.Part != ledger.Alike && !s.Shard.Has(e) {
+		if e.Phase != ledger.RedundantPhase && !s.Shard.Has(e) {
 			t.Elsewhere = append(t.Elsewhere, huntlist.CellOf(e, i+1, ledger.Tally{}))
 		}
 	}
 
 	for e, tally := range books.All {
 		c := huntlist.CellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
-		past := books.Earlier[e.Name()]
+		past := books.EarlierResults[e.Name()]
 		c.LastTried = s.Began.UTC().Truncate(time.Second)
-		c.FailedBefore = books.FailedBefore(e.Name()) && c.Status == ledger.Untried
-		if c.Status == ledger.Untried && tally.Missed == 0 { // one that misses each time must not stay at the head of the queue
-			c.LastTried = past.Tried
+		c.FailedBefore = books.FailedBefore(e.Name()) && c.Status == ledger.Pending
+		if c.Status == ledger.Pending && tally.FaultUnverified == 0 { // one that misses each time must not stay at the head of the queue
+			c.LastTried = past.LastRun
 		}
 
-		if !c.Listed && c.Status == ledger.Untried {
+		if !c.Listed && c.Status == ledger.Pending {
 			alike++
 		}
 		if c.Listed || !c.LastTried.IsZero() {

@@ -96,14 +96,14 @@ func (h *options) previewApplication(ctx context.Context, p *launch.Plan, space 
 	}
 	head = append(head, "The list changes once the first run has revealed the connections between services.")
 
-	for _, part := range []ledger.Part{ledger.FirstPass, ledger.Main} {
+	for _, part := range []ledger.Phase{ledger.FirstPassPhase, ledger.MainPhase} {
 		plan := ledger.Plan{Load: list.Load()}
 		for _, e := range list.Entries {
-			if e.Part == part && h.Shard.Has(e) {
-				plan.Rounds = append(plan.Rounds, ledger.Round{e})
+			if e.Phase == part && h.Shard.Has(e) {
+				plan.Batches = append(plan.Batches, ledger.FaultBatch{e})
 			}
 		}
-		if len(plan.Rounds) > 0 {
+		if len(plan.Batches) > 0 {
 			runs = append(runs, swarm.Run{Schedule: plan.Schedule(h.Seed), About: strings.Join(ledger.Names(plan.Entries()), "; ")})
 		}
 	}

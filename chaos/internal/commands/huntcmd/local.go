@@ -53,12 +53,12 @@ func (h *options) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (s
 
 	// The copies of an application can overload the machine, so their number follows its load.
 	if p.Application() {
-		gauge := apphunt.StartGauge(os.DirFS("/"))
+		gauge := apphunt.StartResourceMonitor(os.DirFS("/"))
 		defer gauge.Stop()
-		h.Busy = gauge.Busy
+		h.Busy = gauge.BusyShare
 		if h.Parallel == 0 {
 			h.Room = func() (int, string) {
-				return gauge.Copies(execute.UsualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual())
+				return gauge.ParallelRunsMax(execute.UsualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual())
 			}
 		}
 		if terminal.Live {

@@ -12,7 +12,7 @@ import (
 
 const (
 	// BurstLane keeps the data and the used quotas of a burst from other entries.
-	BurstLane = "burst"
+	BurstGroup = "burst"
 	// burstTakes estimates the burst of a correct application.
 	burstTakes = time.Minute
 
@@ -41,7 +41,7 @@ func (l *List) bursts() []ledger.Entry {
 
 	params := []string{fmt.Sprint("requests=", limits.Requests), fmt.Sprint("clients=", min(limits.Clients, limits.Requests))}
 	e := entry(string(fault.Burst), steps.Load, event(0, time.Second, fault.Burst, fault.All, params...))
-	e.Lane = BurstLane
+	e.RunGroup = BurstGroup
 	return []ledger.Entry{e}
 }
 

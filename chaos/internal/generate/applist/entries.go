@@ -85,7 +85,7 @@ func (l *List) byClock() (entries []ledger.Entry) {
 }
 
 func entry(name, target string, events ...schedule.Event) ledger.Entry {
-	return ledger.Entry{Fault: name, Target: target, Part: ledger.Main, Events: events}
+	return ledger.Entry{Fault: name, Target: target, Phase: ledger.MainPhase, Events: events}
 }
 
 func atTarget(name, service string, target fault.Target) ledger.Entry {
@@ -125,9 +125,9 @@ func (l *List) atService(service string) []ledger.Entry {
 func (l *List) atLink(link application.Link) (entries []ledger.Entry) {
 	for _, name := range []string{"reset", "early-start", "hidden-restart", "cut", "long-cut"} {
 		e := entry(name, link.String(), listedEvents(name, l.all(link.Server), l.all(link.Client))...)
-		e.Place = ledger.AtLink
+		e.TargetKind = ledger.ConnectionTarget
 		if name == "reset" { // it has evidence only if the link is used during it, so its second try outlasts the timer of the client
-			e.Patient = max(application.Long, l.periodOf(link).Round(time.Second)+stalled)
+			e.RetryFaultDuration = max(application.Long, l.periodOf(link).Round(time.Second)+stalled)
 		}
 		entries = append(entries, e)
 	}
@@ -147,7 +147,7 @@ func (l *List) inCrowd(service string) []ledger.Entry {
 		entries = append(entries, atTarget("busy-kill", service, all))
 	}
 	for i := range entries {
-		entries[i].Lane = crowdLane
+		entries[i].RunGroup = crowdGroup
 	}
 	return entries
 }
@@ -178,7 +178,7 @@ func (l *List) named(others []ledger.Entry) (entries []ledger.Entry) {
 
 	for i, e := range entries {
 		if e.Events[0].Fault.BreaksDisk() { // a copy gets its disks at its start, for the faults that it knows then
-			entries[i].Lane = e.Name()
+			entries[i].RunGroup = e.Name()
 		}
 	}
 	return entries
@@ -188,7 +188,7 @@ func speltEntry(f fault.Fault) ledger.Entry {
 	if strike, atStep := application.StrikeOf(f); atStep {
 		e := entryOf(strike)
 		e.Events[0].Fault = f
-		e.Batch = ""
+		e.BatchKey = ""
 		return e
 	}
 

@@ -15,7 +15,7 @@ func (l *List) takes(e ledger.Entry) time.Duration {
 	if strike, atStep := strikeOf(e); atStep {
 		return l.trialTakes(strike)
 	}
-	if e.Lane == BurstLane {
+	if e.RunGroup == BurstGroup {
 		return burstTakes + l.recoveryOf(l.Known.Services()...)
 	}
 

@@ -113,7 +113,7 @@ func (l *List) extend() []ledger.Entry {
 	markFirstPass(entries)
 	markWeaker(entries)
 	l.markNamed(entries)
-	slices.SortStableFunc(entries, func(a, b ledger.Entry) int { return cmp.Or(cmp.Compare(a.Part, b.Part), l.rank(a)-l.rank(b)) })
+	slices.SortStableFunc(entries, func(a, b ledger.Entry) int { return cmp.Or(cmp.Compare(a.Phase, b.Phase), l.rank(a)-l.rank(b)) })
 
 	listed := map[string]bool{}
 	for _, old := range l.Entries {
@@ -140,9 +140,9 @@ func (l *List) allows(e ledger.Entry) bool {
 
 // The lanes of the entries that need copies of their own.
 const (
-	LongLane  = "long"  // such a copy mostly waits
-	crowdLane = "crowd" // it has many clients
-	twiceLane = "twice" // with the name of a request, whose repetition may spoil the invariants without being a failure
+	LongFaultGroup = "long"  // such a copy mostly waits
+	crowdGroup     = "crowd" // it has many clients
+	twiceGroup     = "twice" // with the name of a request, whose repetition may spoil the invariants without being a failure
 )
 
 // The numbers of clients. The load is most of the cost of a run.
@@ -160,16 +160,16 @@ func (l *List) Load() schedule.Load {
 }
 
 func (l *List) completed(e ledger.Entry) ledger.Entry {
-	e.Takes = l.takes(e)
+	e.EstimatedDuration = l.takes(e)
 	e.Load = l.Load()
-	if e.Lane == crowdLane {
+	if e.RunGroup == crowdGroup {
 		e.Load.Clients = crowdClients
 	}
 	if isLong(e) {
-		e.Lane = LongLane
+		e.RunGroup = LongFaultGroup
 	}
 	if strike, _ := strikeOf(e); strike.Fault == steps.Twice && len(l.Known.Invariants) > 0 {
-		e.Lane = twiceLane + strike.Request
+		e.RunGroup = twiceGroup + strike.Request
 	}
 	return e
 }
@@ -182,14 +182,14 @@ func isLong(e ledger.Entry) bool {
 // markFirstPass marks the kill of each service, and the reset of each link. If the settings exclude kills, the first other fault of a
 // service takes their place. If they leave only faults of links, the same holds for the resets.
 func markFirstPass(entries []ledger.Entry) {
-	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService && e.Lane != BurstLane })
+	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.TargetKind == ledger.ServiceTarget && e.RunGroup != BurstGroup })
 	met := map[string]bool{}
 	for i, e := range entries {
 		target, _, _ := strings.Cut(e.Target, ofReplica)
-		fits := e.Place == ledger.AtService || e.Place == ledger.AtLink && (e.Fault == "reset" || onlyLinks)
-		isExtra := e.Lane == BurstLane && len(entries) > 1
+		fits := e.TargetKind == ledger.ServiceTarget || e.TargetKind == ledger.ConnectionTarget && (e.Fault == "reset" || onlyLinks)
+		isExtra := e.RunGroup == BurstGroup && len(entries) > 1
 		if fits && !met[target] && !isExtra {
-			entries[i].Part = ledger.FirstPass
+			entries[i].Phase = ledger.FirstPassPhase
 		}
 		met[target] = true
 	}
@@ -203,8 +203,8 @@ func markWeaker(entries []ledger.Entry) {
 	for i, e := range entries {
 		includes := func(other ledger.Entry) bool { return other.Fault == stronger[e.Fault] && other.Target == e.Target }
 		hasStronger := stronger[e.Fault] != "" && slices.ContainsFunc(entries, includes)
-		if e.Part == ledger.Main && (hasStronger || isUnpromised(e)) {
-			entries[i].Part = ledger.Alike
+		if e.Phase == ledger.MainPhase && (hasStronger || isUnpromised(e)) {
+			entries[i].Phase = ledger.RedundantPhase
 		}
 	}
 }
@@ -213,13 +213,13 @@ func markWeaker(entries []ledger.Entry) {
 func (l *List) markNamed(entries []ledger.Entry) {
 	for _, text := range l.subject.Only {
 		isNamed := func(e ledger.Entry) bool { return l.names(text, e) || spells(text, e.Events[0].Fault) }
-		if slices.ContainsFunc(entries, func(e ledger.Entry) bool { return isNamed(e) && e.Part != ledger.Alike }) {
+		if slices.ContainsFunc(entries, func(e ledger.Entry) bool { return isNamed(e) && e.Phase != ledger.RedundantPhase }) {
 			continue
 		}
 
 		for i, e := range entries {
 			if isNamed(e) {
-				entries[i].Part = ledger.Main
+				entries[i].Phase = ledger.MainPhase
 			}
 		}
 	}
@@ -229,22 +229,22 @@ func (l *List) markNamed(entries []ledger.Entry) {
 func (l *List) rank(e ledger.Entry) int {
 	switch {
 	// A client may fail long after the kill of its server, and its own kill would repair it. So clients come first, and resets last.
-	case e.Part == ledger.FirstPass && e.Place == ledger.AtLink:
+	case e.Phase == ledger.FirstPassPhase && e.TargetKind == ledger.ConnectionTarget:
 		return len(l.Known.Containers)
-	case e.Part == ledger.FirstPass:
+	case e.Phase == ledger.FirstPassPhase:
 		return len(application.Dependants(l.Known.Links, e.Target))
 
 	case e.Fault == string(steps.Mute): // it may wait for minutes, which must not begin at the end of the hunt
 		return 4
 	case isLong(e):
 		return 5
-	case e.Lane == crowdLane || e.Lane == BurstLane:
+	case e.RunGroup == crowdGroup || e.RunGroup == BurstGroup:
 		return 3
 	case e.Fault == secondCopy: // no other entry shows its bugs
 		return -1
 	case e.Fault == "new-address":
 		return 0
-	case e.Place == ledger.AtStep:
+	case e.TargetKind == ledger.RequestStepTarget:
 		return 1
 	}
 	return 2
@@ -306,15 +306,15 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 
 	// Steps would crowd out the other entries, and need no luck.
 	short := sets.Filter(entries, func(e ledger.Entry) bool {
-		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != BurstLane && e.Place != ledger.AtStep && e.Fault != secondCopy
+		return e.RunGroup != LongFaultGroup && e.RunGroup != crowdGroup && e.RunGroup != BurstGroup && e.TargetKind != ledger.RequestStepTarget && e.Fault != secondCopy
 	})
 	if len(short) == 0 {
-		lane := pick(r, entries).Lane
-		short = sets.Filter(entries, func(e ledger.Entry) bool { return e.Lane == lane })
+		lane := pick(r, entries).RunGroup
+		short = sets.Filter(entries, func(e ledger.Entry) bool { return e.RunGroup == lane })
 	}
 	plan := &ledger.Plan{Load: l.subject.Load.Or(application.Load)}
 	for range 3 + r.IntN(2) {
-		plan.Rounds = append(plan.Rounds, ledger.Round{pick(r, short)})
+		plan.Batches = append(plan.Batches, ledger.FaultBatch{pick(r, short)})
 	}
 
 	stops := sets.Filter(short, func(e ledger.Entry) bool {
@@ -331,7 +331,7 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 	events[0].For = 2 * stalled
 	events[1].When.Time = time.Duration(1+r.IntN(8)) * time.Second
 	if len(sets.Intersect(l.servicesOf(events[0].Fault.Target), l.servicesOf(events[1].Fault.Target))) == 0 {
-		plan.Rounds[0][0] = ledger.Entry{Fault: inner.Name() + " during " + outer.Fault, Target: outer.Target, Part: ledger.Alike, Events: events}
+		plan.Batches[0][0] = ledger.Entry{Fault: inner.Name() + " during " + outer.Fault, Target: outer.Target, Phase: ledger.RedundantPhase, Events: events}
 	}
 	return plan
 }

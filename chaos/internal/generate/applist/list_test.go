@@ -58,7 +58,7 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 
 func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
 	list := listOfShop(t, Subject{})
-	runs := []*ledger.Plan{{Rounds: slices.Collect(slices.Chunk(ledger.Round(list.Entries), 1))}}
+	runs := []*ledger.Plan{{Batches: slices.Collect(slices.Chunk(ledger.FaultBatch(list.Entries), 1))}}
 	for seed := range uint64(500) {
 		runs = append(runs, list.Draw(seed, list.Entries))
 	}
@@ -73,7 +73,7 @@ func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
 }
 
 func firstPassOf(entries []ledger.Entry) []string {
-	return entryNames(slices.DeleteFunc(slices.Clone(entries), func(e ledger.Entry) bool { return e.Part != ledger.FirstPass }))
+	return entryNames(slices.DeleteFunc(slices.Clone(entries), func(e ledger.Entry) bool { return e.Phase != ledger.FirstPassPhase }))
 }
 
 func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing.T) {
@@ -92,9 +92,9 @@ func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
 }
 
 func TestAnEntryThatAStrongerOneIncludesComesAfterTheList(t *testing.T) {
-	for exception, want := range map[string]ledger.Part{"clocks": ledger.Alike, "long-cut": ledger.Main} {
+	for exception, want := range map[string]ledger.Phase{"clocks": ledger.RedundantPhase, "long-cut": ledger.MainPhase} {
 		entries := listOfShop(t, Subject{NotPromised: scope.Exceptions{exception}}).Entries
-		if got := entries[slices.Index(ledger.Names(entries), "cut at api → db")].Part; got != want {
+		if got := entries[slices.Index(ledger.Names(entries), "cut at api → db")].Phase; got != want {
 			t.Errorf("without %s, the short cut is in the part %d, want %d", exception, got, want)
 		}
 	}
@@ -170,7 +170,7 @@ func TestTheSecondTryOfAResetOutlastsTheTimerOfItsLink(t *testing.T) {
 
 	for client, want := range map[string]time.Duration{"api": timer.Every + stalled, "leader": application.Long} {
 		link := application.Link{Client: client, Server: "db"}
-		if got := list.atLink(link)[0].Patient; got != want {
+		if got := list.atLink(link)[0].RetryFaultDuration; got != want {
 			t.Errorf("the second reset of %s lasts %v, want %v", link, got, want)
 		}
 	}

@@ -21,7 +21,7 @@ func TestEachWriteToAStoreGetsEachErrorWhileReadsShareOne(t *testing.T) {
 
 	var got []string
 	for _, e := range list.Entries {
-		if e.Part != ledger.Alike {
+		if e.Phase != ledger.RedundantPhase {
 			got = append(got, e.Target)
 		}
 	}

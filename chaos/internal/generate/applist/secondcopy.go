@@ -39,7 +39,7 @@ func (l *List) withSecondCopy(service string) []ledger.Entry {
 
 	e := entry(secondCopy, service, event(0, time.Second, fault.SecondCopy, replicas[0], params...))
 	if len(replicas) == 1 { // no later entry must get the blame for the added container, or share its excuse
-		e.Lane = e.Name()
+		e.RunGroup = e.Name()
 	}
 	return []ledger.Entry{e}
 }

@@ -49,8 +49,8 @@ func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
 			if e.Fault == secondCopy {
 				got = append(got, e.Events[0].Fault.String())
 			}
-			if isUnpromised(e) && (e.Part == ledger.Alike) != (len(c.Only) == 0) {
-				t.Errorf("with only %q, what can give only a suspicion is in the part %d", c.Only, e.Part)
+			if isUnpromised(e) && (e.Phase == ledger.RedundantPhase) != (len(c.Only) == 0) {
+				t.Errorf("with only %q, what can give only a suspicion is in the part %d", c.Only, e.Phase)
 			}
 		}
 		if strings.Join(got, ", ") != c.want {

@@ -156,7 +156,7 @@ func InTurn(items []string, known *application.Record, parse func(string) ([]fau
 			return run, nil
 		}
 
-		plan.Rounds = append(plan.Rounds, ledger.Round{{Events: events}})
+		plan.Batches = append(plan.Batches, ledger.FaultBatch{{Events: events}})
 		longer := plan.Schedule(seed)
 		if isRepeat && longer.End > total {
 			return run, nil

@@ -27,9 +27,9 @@ func strikeOf(e ledger.Entry) (steps.Strike, bool) { return application.StrikeOf
 
 func entryOf(strike steps.Strike) ledger.Entry {
 	e := entry(strike.Label(), strike.Step.String()+errorOf(strike), schedule.Event{For: trialSlot, Fault: application.FaultOf(strike)})
-	e.Place = ledger.AtStep
+	e.TargetKind = ledger.RequestStepTarget
 	if strike.Fault != steps.Mute { // the rest of its batch would wait for minutes, and then be left to another copy
-		e.Batch = strike.Batch()
+		e.BatchKey = strike.Batch()
 	}
 	if strike.Sweeps() {
 		e.Target = strings.TrimSuffix("all steps of "+strike.Request, " of ")
@@ -118,9 +118,9 @@ func (l *List) trials() (entries []ledger.Entry) {
 
 		switch {
 		case !isOwn || met[c]:
-			e.Part = ledger.Alike
+			e.Phase = ledger.RedundantPhase
 		case opens(t.strike, t.step) && opening < openingTime:
-			e.Part = ledger.Opening
+			e.Phase = ledger.QuickWinPhase
 			opening += l.trialTakes(t.strike)
 		}
 		met[c] = met[c] || isOwn

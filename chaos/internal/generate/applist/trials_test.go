@@ -66,11 +66,11 @@ func TestLostWritesComeBeforeTheFirstPass(t *testing.T) {
 
 func TestNoTrialRestartsAServiceBeforeTheTrialsAtAnotherOneAreJudged(t *testing.T) {
 	var l ledger.Ledger
-	l.List(listWithSteps(t, Subject{Only: []string{"step"}}).Entries...)
+	l.AddEntries(listWithSteps(t, Subject{Only: []string{"step"}}).Entries...)
 
 	shared := 0
 	for queue := l.Queue(ledger.ThroughAll); len(queue) > 0; queue = l.Queue(ledger.ThroughAll) {
-		round := l.Begin(ledger.InLane(queue, queue[0].Lane)).Rounds[0]
+		round := l.StartRun(ledger.InRunGroup(queue, queue[0].RunGroup)).Batches[0]
 		first, _ := strikeOf(round[0])
 		for _, e := range round[1:] {
 			shared++
@@ -98,7 +98,7 @@ func TestTheListGrowsOnlyWithWritesToADatabase(t *testing.T) {
 				reply.Reply = true
 				further = append(further, call, reply)
 			}
-			return len(sets.Filter(listWithSteps(t, Subject{}, further...).Entries, func(e ledger.Entry) bool { return e.Part != ledger.Alike }))
+			return len(sets.Filter(listWithSteps(t, Subject{}, further...).Entries, func(e ledger.Entry) bool { return e.Phase != ledger.RedundantPhase }))
 		}
 
 		if one, many := size(1), size(40); many > one != c.grows {
@@ -154,9 +154,9 @@ func TestAnApplicationThatBearsNoShortSilenceIsSparedAnEndlessOne(t *testing.T) 
 
 func TestNoEntryWaitsInABatchBehindAMute(t *testing.T) {
 	var l ledger.Ledger
-	l.List(listWithSteps(t, Subject{Only: []string{"mute"}}).Entries...)
+	l.AddEntries(listWithSteps(t, Subject{Only: []string{"mute"}}).Entries...)
 
-	round := l.Begin(l.Queue(ledger.ThroughList)).Rounds[0]
+	round := l.StartRun(l.Queue(ledger.ThroughList)).Batches[0]
 	if len(round) != 1 || round[0].Fault != "mute" {
 		t.Errorf("the first round is %q", ledger.Names(round))
 	}
@@ -181,7 +181,7 @@ func query(message, errors string) []steps.Listed {
 
 // listedWith returns the entries of the list whose names have a text.
 func listedWith(l *List, text string) []string {
-	return ledger.Names(sets.Filter(l.Entries, func(e ledger.Entry) bool { return e.Part != ledger.Alike && strings.Contains(e.Name(), text) }))
+	return ledger.Names(sets.Filter(l.Entries, func(e ledger.Entry) bool { return e.Phase != ledger.RedundantPhase && strings.Contains(e.Name(), text) }))
 }
 
 func TestATransactionIsStruckOnceBetweenItsWrites(t *testing.T) {

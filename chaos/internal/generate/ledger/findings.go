@@ -9,63 +9,63 @@ import (
 // Finding is one check with the cases in which it has failed. The first case is its example: the surest one, and of those the one with the
 // most ordinary fault.
 type Finding struct {
-	Cases []Case
-	First Case // the earliest one, which may be explained by another
-	Tries int  // in which it has failed
+	Failures   []TriagedFailure
+	Earliest   TriagedFailure // the earliest one, which may be explained by another
+	FailedRuns int            // in which it has failed
 }
 
 // Findings returns one for each check with a failure that the team has not accepted, in the order of their first failures. A finding is
 // confirmed if its example counts.
 func (l *Ledger) Findings() (all []Finding) {
 	var checks []string
-	for _, c := range l.cases {
-		checks = sets.With(checks, c.Check)
+	for _, triaged := range l.failures {
+		checks = sets.With(checks, triaged.Check)
 	}
 
 	for _, check := range checks {
-		var f Finding
-		var last *Try
-		for _, c := range l.cases {
-			if c.Check != check || c.Standing == Accepted {
+		var finding Finding
+		var lastRun *RunResult
+		for _, triaged := range l.failures {
+			if triaged.Check != check || triaged.State == AcceptedAsKnown {
 				continue
 			}
-			if last == nil {
-				f.First = c
+			if lastRun == nil {
+				finding.Earliest = triaged
 			}
-			if c.Try != last {
-				f.Tries++
+			if triaged.Run != lastRun {
+				finding.FailedRuns++
 			}
-			last = c.Try
-			if c.Standing != Explained {
-				f.Cases = append(f.Cases, c)
+			lastRun = triaged.Run
+			if triaged.State != Duplicate {
+				finding.Failures = append(finding.Failures, triaged)
 			}
 		}
 
-		slices.SortStableFunc(f.Cases, func(a, b Case) int { return slices.Compare(l.rank(a), l.rank(b)) })
-		if len(f.Cases) > 0 {
-			all = append(all, f)
+		slices.SortStableFunc(finding.Failures, func(a, b TriagedFailure) int { return slices.Compare(l.failureRank(a), l.failureRank(b)) })
+		if len(finding.Failures) > 0 {
+			all = append(all, finding)
 		}
 	}
 	return all
 }
 
 // rank is lower for a better example. It does not depend on the order of the tries.
-func (l *Ledger) rank(c Case) []int {
-	rank := []int{unless(c.Counts()), -int(c.Standing), len(c.Try.Results)}
-	if len(c.Blamed) > 0 {
-		a := l.byName[c.Blamed[0]]
-		rank = append(rank, Rarity(a.Part == FirstPass, a.Place, a.position)...)
+func (l *Ledger) failureRank(triaged TriagedFailure) []int {
+	rank := []int{zeroIf(triaged.FailsHunt()), -int(triaged.State), len(triaged.Run.EntryResults)}
+	if len(triaged.Suspects) > 0 {
+		suspect := l.byName[triaged.Suspects[0]]
+		rank = append(rank, ExampleRank(suspect.Phase == FirstPassPhase, suspect.TargetKind, suspect.position)...)
 	}
 	return rank
 }
 
 // Rarity is lower for a more ordinary entry. `position` is its place in the list.
-func Rarity(firstPass bool, place Place, position int) []int {
-	return []int{unless(firstPass), int(place), position}
+func ExampleRank(firstPass bool, kind TargetKind, position int) []int {
+	return []int{zeroIf(firstPass), int(kind), position}
 }
 
-func unless(good bool) int {
-	if good {
+func zeroIf(condition bool) int {
+	if condition {
 		return 0
 	}
 	return 1
@@ -73,24 +73,26 @@ func unless(good bool) int {
 
 // Entries returns those under which the check fails, the most ordinary one first. Before a case is confirmed, they are the suspects.
 func (f Finding) Entries() (names []string) {
-	for _, c := range f.Peers() {
-		names = sets.Union(names, c.Blamed)
+	for _, triaged := range f.StrongestFailures() {
+		names = sets.Union(names, triaged.Suspects)
 	}
 	return names
 }
 
 // HitEntries returns those of the entries under which only the requests that they have hit are wrong.
-func (f Finding) HitEntries() []string {
+func (f Finding) InFlightOnlyEntries() []string {
 	names := f.Entries()
-	for _, c := range f.Peers() {
-		if !c.Hit {
-			names = sets.Except(names, c.Blamed)
+	for _, triaged := range f.StrongestFailures() {
+		if !triaged.InFlightOnly {
+			names = sets.Except(names, triaged.Suspects)
 		}
 	}
 	return names
 }
 
 // Peers returns the example, and the cases that count as much.
-func (f Finding) Peers() []Case {
-	return sets.Filter(f.Cases, func(c Case) bool { return c.Standing == f.Cases[0].Standing || c.Standing == Joined })
+func (f Finding) StrongestFailures() []TriagedFailure {
+	return sets.Filter(f.Failures, func(triaged TriagedFailure) bool {
+		return triaged.State == f.Failures[0].State || triaged.State == AddedToFinding
+	})
 }

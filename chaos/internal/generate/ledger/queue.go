@@ -12,188 +12,192 @@ import (
 // This file decides which entry comes next.
 
 // Urgency orders the entries that wait. A lower one comes first.
-type Urgency int
+type Priority int
 
 const (
-	opens Urgency = iota
-	inFirstPass
-	knownInFirstPass
-	failedBefore
-	isNew
-	waits   // the longest wait first
-	retried // it has had a try without a result
-	known
-	alike
+	priorityQuickWin Priority = iota
+	priorityFirstPass
+	priorityKnownInFirstPass
+	priorityFailedBefore
+	priorityNew
+	priorityOrdinary // the longest wait first
+	priorityRetry    // it has had a try without a result
+	priorityKnownFailure
+	priorityRedundant
 )
 
 // These limit how far a hunt goes.
 const (
-	ThroughFirstPass = failedBefore
-	ThroughList      = known
-	ThroughAll       = alike
+	ThroughFirstPass = priorityFailedBefore
+	ThroughList      = priorityKnownFailure
+	ThroughAll       = priorityRedundant
 )
 
 // mayEndCopy reports whether a known finding says so of the entry.
-func (a *account) mayEndCopy() bool {
-	return slices.ContainsFunc(a.accepted, func(known Acceptance) bool { return !known.OnlyHit && !known.Common })
+func (e *entryState) hasRunEndingKnownFailure() bool {
+	return slices.ContainsFunc(e.knownFailures, func(known KnownFailure) bool { return !known.InFlightOnly && !known.UnderAllEntries })
 }
 
 // FailedBefore reports whether an earlier hunt has seen an entry fail by more than the damage that the team has accepted since.
 func (l *Ledger) FailedBefore(entry string) bool {
-	a := l.byName[entry]
-	past := l.Earlier[entry]
-	isNew := func(check string) bool { return !l.Accepts(Failure{Check: check, Hit: true, Blamed: []string{entry}}) }
+	state := l.byName[entry]
+	earlier := l.EarlierResults[entry]
+	isUnknown := func(check string) bool {
+		return !l.IsKnownFailure(Failure{Check: check, InFlightOnly: true, Suspects: []string{entry}})
+	}
 
-	isSettled := len(past.Checks) > 0 && !slices.ContainsFunc(past.Checks, isNew) && !a.mayEndCopy()
-	return past.Failed && !isSettled
+	isAcceptedSince := len(earlier.FailedChecks) > 0 && !slices.ContainsFunc(earlier.FailedChecks, isUnknown) && !state.hasRunEndingKnownFailure()
+	return earlier.Failed && !isAcceptedSince
 }
 
-func (l *Ledger) urgency(a *account) Urgency {
-	past, wasListed := l.Earlier[a.Name()]
-	isKnown := a.mayEndCopy()
+func (l *Ledger) priority(entry *entryState) Priority {
+	earlier, wasListed := l.EarlierResults[entry.Name()]
+	isKnown := entry.hasRunEndingKnownFailure()
 
 	switch {
-	case a.Part == FirstPass && isKnown:
-		return knownInFirstPass
-	case a.Part == FirstPass:
-		return inFirstPass
-	case l.FailedBefore(a.Name()) && !isKnown:
-		return failedBefore
-	case a.Part == Alike:
-		return alike
+	case entry.Phase == FirstPassPhase && isKnown:
+		return priorityKnownInFirstPass
+	case entry.Phase == FirstPassPhase:
+		return priorityFirstPass
+	case l.FailedBefore(entry.Name()) && !isKnown:
+		return priorityFailedBefore
+	case entry.Phase == RedundantPhase:
+		return priorityRedundant
 	case isKnown:
-		return known
-	case a.Missed+a.Unjudged > 0:
-		return retried
-	case a.Part == Opening && past.Tried.IsZero():
-		return opens
+		return priorityKnownFailure
+	case entry.FaultUnverified+entry.FailedOrUnchecked > 0:
+		return priorityRetry
+	case entry.Phase == QuickWinPhase && earlier.LastRun.IsZero():
+		return priorityQuickWin
 	case !wasListed:
-		return isNew
+		return priorityNew
 	}
-	return waits
+	return priorityOrdinary
 }
 
 // Waiting is an entry that waits for a copy.
-type Waiting struct {
+type QueuedEntry struct {
 	Entry
-	Urgency Urgency
-	tried   int64 // by an earlier hunt, in Unix time
+	Priority    Priority
+	lastRunUnix int64 // by an earlier hunt, in Unix time
 }
 
-func compareWaiting(a, b Waiting) int {
-	return cmp.Or(cmp.Compare(a.Urgency, b.Urgency), cmp.Compare(a.tried, b.tried))
+func compareQueued(a, b QueuedEntry) int {
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.lastRunUnix, b.lastRunUnix))
 }
 
 // The lanes of the entries that name none. A copy with the first pass gets nothing else: a later kill would repair a service that fails
 // late. And a known failure would take the blame for the late failure of an earlier entry.
 const (
-	FirstLane = "first"
-	KnownLane = "known"
-	mainLane  = "main"
+	FirstPassGroup    = "first"
+	KnownFailureGroup = "known"
+	mainGroup         = "main"
 )
 
 // Queue returns the entries that wait, the most urgent one first, each in the form of its next try.
-func (l *Ledger) Queue(through Urgency) (queue []Waiting) {
-	taken := map[string]bool{}
-	for _, p := range l.running {
-		for _, e := range p.Entries() {
-			taken[e.Name()] = true
+func (l *Ledger) Queue(through Priority) (queue []QueuedEntry) {
+	isRunning := map[string]bool{}
+	for _, plan := range l.running {
+		for _, entry := range plan.Entries() {
+			isRunning[entry.Name()] = true
 		}
 	}
 
-	for _, a := range l.accounts {
-		isWanted := l.urgency(a) <= through || a.Part == Opening // an earlier hunt may put it off, but not out
-		if a.Status() == Untried && !taken[a.Name()] && isWanted {
-			queue = append(queue, l.waiting(a))
+	for _, entry := range l.entries {
+		isWanted := l.priority(entry) <= through || entry.Phase == QuickWinPhase // an earlier hunt may put it off, but not out
+		if entry.Status() == Pending && !isRunning[entry.Name()] && isWanted {
+			queue = append(queue, l.queuedEntry(entry))
 		}
 	}
-	slices.SortStableFunc(queue, compareWaiting)
+	slices.SortStableFunc(queue, compareQueued)
 	return queue
 }
 
-func (l *Ledger) waiting(a *account) Waiting {
-	w := Waiting{Entry: a.Entry, Urgency: l.urgency(a)}
-	if w.Urgency > ThroughFirstPass {
-		w.tried = l.Earlier[a.Name()].Tried.Unix()
+func (l *Ledger) queuedEntry(entry *entryState) QueuedEntry {
+	queued := QueuedEntry{Entry: entry.Entry, Priority: l.priority(entry)}
+	if queued.Priority > ThroughFirstPass {
+		queued.lastRunUnix = l.EarlierResults[entry.Name()].LastRun.Unix()
 	}
 
 	switch {
-	case a.mayEndCopy():
-		w.Lane = KnownLane + w.Lane
-	case w.Urgency > inFirstPass:
-		w.Lane = cmp.Or(w.Lane, mainLane)
+	case entry.hasRunEndingKnownFailure():
+		queued.RunGroup = KnownFailureGroup + queued.RunGroup
+	case queued.Priority > priorityFirstPass:
+		queued.RunGroup = cmp.Or(queued.RunGroup, mainGroup)
 	default:
-		w.Lane = cmp.Or(w.Lane, FirstLane)
+		queued.RunGroup = cmp.Or(queued.RunGroup, FirstPassGroup)
 	}
 
-	mayFail := a.Missed+a.Unjudged > 0 || a.mayEndCopy() || w.Urgency == failedBefore
-	if mayFail {
-		w.Batch = ""
+	needsOwnBatch := entry.FaultUnverified+entry.FailedOrUnchecked > 0 || entry.hasRunEndingKnownFailure() || queued.Priority == priorityFailedBefore
+	if needsOwnBatch {
+		queued.BatchKey = ""
 	}
-	if a.Missed > 0 && a.Patient > 0 {
-		w.Events = slices.Clone(w.Events)
-		w.Events[0].For = a.Patient
-		w.Takes += a.Patient
+	if entry.FaultUnverified > 0 && entry.RetryFaultDuration > 0 {
+		queued.Events = slices.Clone(queued.Events)
+		queued.Events[0].For = entry.RetryFaultDuration
+		queued.EstimatedDuration += entry.RetryFaultDuration
 	}
-	return w
+	return queued
 }
 
 // Lanes returns those of the entries, in their order.
-func Lanes(queue []Waiting) (lanes []string) {
-	for _, w := range queue {
-		lanes = sets.With(lanes, w.Lane)
+func RunGroups(queue []QueuedEntry) (groups []string) {
+	for _, queued := range queue {
+		groups = sets.With(groups, queued.RunGroup)
 	}
-	return lanes
+	return groups
 }
 
 // InLane returns the entries of one lane.
-func InLane(queue []Waiting, lane string) []Waiting {
-	return sets.Filter(queue, func(w Waiting) bool { return w.Lane == lane })
+func InRunGroup(queue []QueuedEntry, group string) []QueuedEntry {
+	return sets.Filter(queue, func(queued QueuedEntry) bool { return queued.RunGroup == group })
 }
 
 // Copies returns the number of copies that take their rounds from a lane.
-func (l *Ledger) Copies(lane string) int {
-	return len(sets.Filter(l.running, func(p *Plan) bool { return p.Lane == lane }))
+func (l *Ledger) RunsInGroup(group string) int {
+	return len(sets.Filter(l.running, func(plan *Plan) bool { return plan.RunGroup == group }))
 }
 
 // Begin returns the plan of a fresh copy, with the first round of a queue that has only one lane.
-func (l *Ledger) Begin(queue []Waiting) *Plan {
-	p := &Plan{Rounds: []Round{firstRound(queue)}, Load: queue[0].Load, Lane: queue[0].Lane}
-	l.running = append(l.running, p)
-	return p
+func (l *Ledger) StartRun(queue []QueuedEntry) *Plan {
+	plan := &Plan{Batches: []FaultBatch{firstBatch(queue)}, Load: queue[0].Load, RunGroup: queue[0].RunGroup}
+	l.running = append(l.running, plan)
+	return plan
 }
 
 // roundsMax limits the life of a copy, because a failure may have to be tried again with all rounds before it.
-const roundsMax = 32
+const batchesPerRunMax = 32
 
 // Extend adds the next round of its lane to the plan of a copy, and reports whether there is one. A copy also ends to make room for more
 // urgent entries that no copy takes.
-func (l *Ledger) Extend(p *Plan, queue []Waiting) bool {
-	own := InLane(queue, p.Lane)
-	isNeglected := func(w Waiting) bool { return compareWaiting(w, own[0]) < 0 && l.Copies(w.Lane) == 0 }
-	if len(own) == 0 || len(p.Rounds) == roundsMax || own[0].Urgency != retried && slices.ContainsFunc(queue, isNeglected) {
-		p.Lane = ""
+func (l *Ledger) ExtendRun(plan *Plan, queue []QueuedEntry) bool {
+	ownGroup := InRunGroup(queue, plan.RunGroup)
+	isStarved := func(queued QueuedEntry) bool {
+		return compareQueued(queued, ownGroup[0]) < 0 && l.RunsInGroup(queued.RunGroup) == 0
+	}
+	if len(ownGroup) == 0 || len(plan.Batches) == batchesPerRunMax || ownGroup[0].Priority != priorityRetry && slices.ContainsFunc(queue, isStarved) {
+		plan.RunGroup = ""
 		return false
 	}
 
-	p.Rounds = append(p.Rounds, firstRound(own))
+	plan.Batches = append(plan.Batches, firstBatch(ownGroup))
 	return true
 }
 
 // batchTime keeps slow trials from waiting in one copy while another has nothing to do.
-const batchTime = 100 * time.Second
+const batchDurationMax = 100 * time.Second
 
-func firstRound(queue []Waiting) Round {
+func firstBatch(queue []QueuedEntry) FaultBatch {
 	head := queue[0]
-	round := Round{head.Entry}
-	takes := head.Takes
+	batch := FaultBatch{head.Entry}
+	duration := head.EstimatedDuration
 
-	for _, w := range queue[1:] {
-		fits := len(round) < steps.BatchMax && takes+w.Takes <= batchTime
-		if fits && head.Batch != "" && w.Batch == head.Batch && compareWaiting(w, head) == 0 {
-			round = append(round, w.Entry)
-			takes += w.Takes
+	for _, queued := range queue[1:] {
+		fits := len(batch) < steps.BatchMax && duration+queued.EstimatedDuration <= batchDurationMax
+		if fits && head.BatchKey != "" && queued.BatchKey == head.BatchKey && compareQueued(queued, head) == 0 {
+			batch = append(batch, queued.Entry)
+			duration += queued.EstimatedDuration
 		}
 	}
-	return round
+	return batch
 }

@@ -15,127 +15,127 @@ import (
 
 // controlCopy is the copy without faults that serves the whole hunt of an application. In real time it runs beside the others from the start,
 // so it is older than any copy that confirms a failure. In virtual time its age costs only CPU time, so it starts when a copy needs it.
-type controlCopy struct {
-	baseline        *application.Baseline // with all that it has shown
-	reached, wanted application.Age
+type controlRun struct {
+	baseline              *application.Baseline // with all that it has shown
+	reachedAge, wantedAge application.Age
 
-	lives    bool
-	failures int           // number of controls that have ended by themselves
-	changed  chan struct{} // is closed and replaced after each report, and at its end
-	running  sync.WaitGroup
+	isRunning  bool
+	failures   int           // number of controls that have ended by themselves
+	changed    chan struct{} // is closed and replaced after each report, and at its end
+	goroutines sync.WaitGroup
 }
 
 const (
 	// controlStep is the time between two reports of a control in real time. It doubles once the control is older than fresh copies get.
-	controlStep = 20 * time.Second
+	controlReportInterval = 20 * time.Second
 	// controlsMax limits the controls that fail.
-	controlsMax = 3
+	controlFailuresMax = 3
 )
 
-func (c *controlCopy) notify() {
+func (c *controlRun) notify() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-func (c *controlCopy) isAwaited() bool { return !c.reached.Covers(c.wanted) }
+func (c *controlRun) isTooYoung() bool { return !c.reachedAge.Covers(c.wantedAge) }
 
-func (l *listing) wantsControl() bool {
-	runsBeside := !l.Space.Virtual && !l.OneCopy
-	return l.control.failures < controlsMax && (runsBeside || l.control.isAwaited())
+func (h *appHunt) needsControlRun() bool {
+	runsContinuously := !h.Space.Virtual && !h.OneCopy
+	return h.control.failures < controlFailuresMax && (runsContinuously || h.control.isTooYoung())
 }
 
 // awaitControl reports whether the control has reached an age without a failure. It releases the lock while it waits.
-func (l *listing) awaitControl(ctx context.Context, age application.Age) bool {
-	c := &l.control
-	if l.Space.Virtual && !c.reached.Covers(age) { // with a margin, so that it serves the next failures too
-		c.wanted = application.Age{Lived: 2 * age.Lived, Loaded: 2 * age.Loaded, Requests: age.Requests * 3 / 2}.Max(c.wanted)
+func (h *appHunt) awaitControl(ctx context.Context, age application.Age) bool {
+	control := &h.control
+	if h.Space.Virtual && !control.reachedAge.Covers(age) { // with a margin, so that it serves the next failures too
+		control.wantedAge = application.Age{Lived: 2 * age.Lived, Loaded: 2 * age.Loaded, Requests: age.Requests * 3 / 2}.Max(control.wantedAge)
 	}
-	c.wanted = c.wanted.Max(age)
-	l.startControl(ctx)
+	control.wantedAge = control.wantedAge.Max(age)
+	h.startControl(ctx)
 
-	failures := c.failures
-	for c.lives && (!c.reached.Covers(age) || l.OneCopy) {
-		changed := c.changed
-		l.Unlock()
+	failures := control.failures
+	for control.isRunning && (!control.reachedAge.Covers(age) || h.OneCopy) {
+		changed := control.changed
+		h.Unlock()
 		<-changed
-		l.Lock()
+		h.Lock()
 
-		if c.failures == failures { // it may have been on its way out when this wish came
-			l.startControl(ctx)
+		if control.failures == failures { // it may have been on its way out when this wish came
+			h.startControl(ctx)
 		}
 	}
-	return c.reached.Covers(age)
+	return control.reachedAge.Covers(age)
 }
 
 // startControl starts one if it is wanted. The caller holds the lock.
-func (l *listing) startControl(ctx context.Context) {
-	if ctx.Err() == nil && !l.control.lives && l.wantsControl() {
-		l.control.lives = true
-		l.control.running.Go(func() { l.runControl(ctx) })
+func (h *appHunt) startControl(ctx context.Context) {
+	if ctx.Err() == nil && !h.control.isRunning && h.needsControlRun() {
+		h.control.isRunning = true
+		h.control.goroutines.Go(func() { h.runControl(ctx) })
 	}
 }
 
-func (l *listing) runControl(ctx context.Context) {
-	ctx, dismiss := context.WithCancel(ctx)
-	defer dismiss()
+func (h *appHunt) runControl(ctx context.Context) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 
-	guide := func(r application.Report) application.Order {
-		if r.Advice != "" || len(r.Overdue)+len(r.Failed) > 0 {
+	guide := func(report application.Report) application.Order {
+		if report.Advice != "" || len(report.Overdue)+len(report.Failed) > 0 {
 			return application.Order{}
 		}
-		order := l.controlOrder(r)
+		order := h.answerControlReport(report)
 		if order.Reach.Lived == 0 {
-			dismiss()
+			stop()
 		}
 		return order
 	}
-	plan := &ledger.Plan{Load: l.list.Load()}
-	o := l.Run(ctx, hunt.Outcome{Run: plan.Schedule(l.Seed), Examines: true, Guide: guide})
+	plan := &ledger.Plan{Load: h.list.Load()}
+	outcome := h.Run(ctx, hunt.Outcome{Run: plan.Schedule(h.Seed), Examines: true, Guide: guide})
 
-	l.Lock()
-	defer l.Unlock()
-	l.add(&copyRun{plan: plan, controlled: true}, o)
+	h.Lock()
+	defer h.Unlock()
+	h.recordRun(&activeRun{plan: plan, controlIsOldEnough: true}, outcome)
 	if ctx.Err() == nil {
-		l.control.failures++
-		l.control.wanted = application.Age{}
+		h.control.failures++
+		h.control.wantedAge = application.Age{}
 	}
-	l.control.lives = false
-	l.control.notify()
+	h.control.isRunning = false
+	h.control.notify()
 }
 
-func (l *listing) controlOrder(r application.Report) application.Order {
-	l.Lock()
-	defer l.Unlock()
-	c := &l.control
+func (h *appHunt) answerControlReport(report application.Report) application.Order {
+	h.Lock()
+	defer h.Unlock()
+	control := &h.control
 
-	if r.Baseline != nil {
-		c.reached = c.reached.Max(r.Age)
-		if err := l.shareBaseline(r.Baseline); err != nil {
-			l.Event("later copies will start from an older baseline: " + humanize.OneLine(err))
+	if report.Baseline != nil {
+		control.reachedAge = control.reachedAge.Max(report.Age)
+		if err := h.saveBaseline(report.Baseline); err != nil {
+			h.Event("later copies will start from an older baseline: " + humanize.OneLine(err))
 		}
-		c.notify()
+		control.notify()
 	}
 
 	switch {
-	case c.isAwaited():
-		return application.Order{Reach: c.wanted}
-	case l.wantsControl():
-		step := min(max(controlStep, r.Age.Lived/6), 2*controlStep)
-		return application.Order{Reach: application.Age{Lived: r.Age.Lived + step}}
+	case control.isTooYoung():
+		return application.Order{Reach: control.wantedAge}
+	case h.needsControlRun():
+		step := min(max(controlReportInterval, report.Age.Lived/6), 2*controlReportInterval)
+		return application.Order{Reach: application.Age{Lived: report.Age.Lived + step}}
 	}
 	return application.Order{}
 }
 
 // shareBaseline writes the file with which all further copies begin.
-func (l *listing) shareBaseline(b *application.Baseline) error {
-	if b == nil {
+func (h *appHunt) saveBaseline(baseline *application.Baseline) error {
+	if baseline == nil {
 		return nil
 	}
-	l.control.baseline = b
+	h.control.baseline = baseline
 
-	text, err := json.MarshalIndent(b, "", "  ")
+	text, err := json.MarshalIndent(baseline, "", "  ")
 	if err != nil {
 		return err
 	}
-	return harness.ReplaceFile(l.Dir, application.BaselineFile, text)
+	return harness.ReplaceFile(h.Dir, application.BaselineFile, text)
 }

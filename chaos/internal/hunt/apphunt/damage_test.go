@@ -144,7 +144,7 @@ func TestKnownLossesOfAnEarlierHuntDoNotJoinTheFirstPass(t *testing.T) {
 	for day := range 2 {
 		var s summary.Summary
 		s, dir = a.hunt(t, continuing(1+day, dir, time.Hour), untilFirstPass, accepting(hitMayBeLost))
-		if got := statusesOf(s)["long-kill at db"]; got != ledger.Untried {
+		if got := statusesOf(s)["long-kill at db"]; got != ledger.Pending {
 			t.Errorf("on day %d, the entry is %s", day, got)
 		}
 	}
@@ -210,16 +210,16 @@ func TestNoOtherCopyStartsWhileTheFirstPassHasFaultsLeft(t *testing.T) {
 
 func TestProbesLeaveACopyToTheFirstPass(t *testing.T) {
 	books := ledger.Ledger{}
-	books.List(ledger.Entry{Fault: "kill", Target: "db", Part: ledger.FirstPass}, ledger.Entry{Fault: "pause", Target: "db", Part: ledger.Main})
-	paused := books.Begin(books.Queue(ledger.ThroughList)[1:])
-	failure := ledger.Failure{Check: workerWorks, Blamed: []string{"pause at db"}, Doubtful: true}
-	books.Add(&ledger.Try{Plan: paused, Results: []ledger.Result{{Outcome: ledger.Unjudged}}, Failures: []ledger.Failure{failure}})
+	books.AddEntries(ledger.Entry{Fault: "kill", Target: "db", Phase: ledger.FirstPassPhase}, ledger.Entry{Fault: "pause", Target: "db", Phase: ledger.MainPhase})
+	paused := books.StartRun(books.Queue(ledger.ThroughList)[1:])
+	failure := ledger.Failure{Check: workerWorks, Suspects: []string{"pause at db"}, NeedsRerun: true}
+	books.RecordRun(&ledger.RunResult{Plan: paused, EntryResults: []ledger.EntryResult{{Outcome: ledger.FailedOrUnchecked}}, Failures: []ledger.Failure{failure}})
 
 	for _, running := range []int{0, 1} {
-		l := &listing{State: &hunt.State{Space: &swarm.Space{}}, ledger: books, table: &apptable.Table{}}
-		l.copies = slices.Repeat([]*copyRun{{plan: &ledger.Plan{}}}, running)
+		l := &appHunt{State: &hunt.State{Space: &swarm.Space{}}, ledger: books, table: &apptable.Table{}}
+		l.activeRuns = slices.Repeat([]*activeRun{{plan: &ledger.Plan{}}}, running)
 		l.Space.Virtual = true
-		if plan := l.nextPlan(t.Context()); plan.IsProbe() != (running == 0) {
+		if plan := l.nextPlan(t.Context()); plan.IsRerun() != (running == 0) {
 			t.Errorf("beside %d copies, the next one has %q", running, ledger.Names(plan.Entries()))
 		}
 	}

@@ -52,7 +52,7 @@ func TestAMissingShardIsUnknown(t *testing.T) {
 
 func TestAnEntryThatItsOwnShardHasNotSeenIsUntried(t *testing.T) {
 	s, err := summary.Merge([]string{newApp().withSteps().shards(t, 2)[0], newApp().shards(t, 2)[1]}, t.TempDir())
-	if err != nil || len(huntlist.WithStatus(s.Table.Cells, ledger.Untried)) == 0 {
+	if err != nil || len(huntlist.WithStatus(s.Table.Cells, ledger.Pending)) == 0 {
 		t.Errorf("%s, with the error %v", s.Reason, err)
 	}
 }

@@ -61,7 +61,7 @@ func TestTheCellsOfAHuntWithoutStatusesGetThemFromTheirCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want := map[string]ledger.Status{"kill at a": ledger.Passed, "kill at b": ledger.Failed, "kill at c": ledger.Untried}
+	want := map[string]ledger.Status{"kill at a": ledger.Passed, "kill at b": ledger.Failed, "kill at c": ledger.Pending}
 	if !maps.Equal(statusesOf(s), want) {
 		t.Errorf("the entries are %v", statusesOf(s))
 	}

@@ -13,27 +13,27 @@ import (
 	"raftlab/internal/sets"
 )
 
-func storyOf(trial steps.Trial, r *application.Record) *apptable.StepStory {
-	story := &apptable.StepStory{Strike: trial.Strike, Condition: r.Condition(trial), Lines: trial.Lines}
-	if r.Baseline != nil && !trial.Strike.InBackground() {
-		request, _ := r.Baseline.Steps.Request(trial.Strike.Request)
-		story.Usual = request.Lines
+func stepDiagram(trial steps.Trial, appRecord *application.Record) *apptable.StepStory {
+	diagram := &apptable.StepStory{Strike: trial.Strike, Condition: appRecord.Condition(trial), Lines: trial.Lines}
+	if appRecord.Baseline != nil && !trial.Strike.InBackground() {
+		request, _ := appRecord.Baseline.Steps.Request(trial.Strike.Request)
+		diagram.Usual = request.Lines
 	}
-	return story
+	return diagram
 }
 
 // stepStory returns the story of a run that has had only one fault, if this is at a step and has made the check fail. A hunt blames no
 // step before such a run, because earlier trials may have prepared the failure.
-func stepStory(o *hunt.Outcome, check string) *apptable.StepStory {
-	if c, failed := o.Application.FailedStop(check); failed {
+func failureDiagram(outcome *hunt.Outcome, check string) *apptable.StepStory {
+	if c, failed := outcome.Application.FailedStop(check); failed {
 		return &apptable.StepStory{Condition: c.Replica + " is stopped during a request", Lines: c.Stops[0].Lines}
 	}
 
-	trial, found := o.Application.Culprit(check, o.Faults)
-	if !found || len(o.Faults) != 1 {
+	trial, found := outcome.Application.Culprit(check, outcome.Faults)
+	if !found || len(outcome.Faults) != 1 {
 		return nil
 	}
-	return storyOf(trial, o.Application)
+	return stepDiagram(trial, outcome.Application)
 }
 
 func newTable(list *applist.List, stored huntlist.List) *apptable.Table {
@@ -49,29 +49,29 @@ func newTable(list *applist.List, stored huntlist.List) *apptable.Table {
 }
 
 // observe takes in what a run has seen beside its entries, and returns the suspicions that are new.
-func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []apptable.Suspicion) {
-	if len(sets.Except(o.Symptoms.Names(), o.Application.OnlyDamaged())) == 0 {
-		l.updateData(o.Application)
+func (h *appHunt) recordObservations(plan *ledger.Plan, outcome *hunt.Outcome) (added []apptable.Suspicion) {
+	if len(sets.Except(outcome.Symptoms.Names(), outcome.Application.OnlyDamaged())) == 0 {
+		h.recordContainerObservations(outcome.Application)
 	}
 
-	begun := begunEntries(plan, o.Faults)
-	isNew := func(check string) bool {
-		return !l.table.AcceptsAnywhere(check, o.Application.ScopeOf(check) == application.HitRequests)
+	started := startedEntries(plan, outcome.Faults)
+	isUnknown := func(check string) bool {
+		return !h.table.AcceptsAnywhere(check, outcome.Application.ScopeOf(check) == application.HitRequests)
 	}
-	for _, seen := range o.Application.Suspicions {
-		if seen.Excuses && !slices.ContainsFunc(o.Application.ExcusedChecks(), isNew) {
+	for _, seen := range outcome.Application.Suspicions {
+		if seen.Excuses && !slices.ContainsFunc(outcome.Application.ExcusedChecks(), isUnknown) {
 			continue
 		}
 
-		suspicion := apptable.Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: o.Dir}
-		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
-			suspicion.After = begun[i].Name()
+		suspicion := apptable.Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: outcome.Dir}
+		if i := slices.IndexFunc(started, func(entry startedEntry) bool { return entry.hasFault(seen.Fault) }); i >= 0 {
+			suspicion.After = started[i].Name()
 		}
-		if trials := o.Application.StruckBy(seen.Fault); len(trials) == 1 && len(trials[0].Lines) > 0 {
-			suspicion.Step = storyOf(trials[0], o.Application)
+		if trials := outcome.Application.StruckBy(seen.Fault); len(trials) == 1 && len(trials[0].Lines) > 0 {
+			suspicion.Step = stepDiagram(trials[0], outcome.Application)
 		}
 
-		if l.table.AddSuspicion(suspicion) {
+		if h.table.AddSuspicion(suspicion) {
 			added = append(added, suspicion)
 		}
 	}
@@ -79,21 +79,21 @@ func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []apptable.
 }
 
 // updateData adds what a run has seen of the containers. The first run may be too short to see a service work for a slow load.
-func (l *listing) updateData(seen *application.Record) {
-	for _, c := range seen.Containers {
-		if c.UnderLoad != "" && !slices.Contains(l.doubted, c.Name) {
-			l.doubted = append(l.doubted, c.Name)
-			l.doubts = append(l.doubts, "in a run, "+c.Doubt())
+func (h *appHunt) recordContainerObservations(appRecord *application.Record) {
+	for _, container := range appRecord.Containers {
+		if container.UnderLoad != "" && !slices.Contains(h.containersWithErrors, container.Name) {
+			h.containersWithErrors = append(h.containersWithErrors, container.Name)
+			h.errorsUnderLoad = append(h.errorsUnderLoad, "in a run, "+container.Doubt())
 		}
 
-		i := slices.IndexFunc(l.record.Containers, func(known application.Container) bool { return known.Name == c.Name })
-		if i >= 0 && !c.NotObserved {
-			l.record.Containers[i].NotObserved = false
+		i := slices.IndexFunc(h.observed.Containers, func(known application.Container) bool { return known.Name == container.Name })
+		if i >= 0 && !container.NotObserved {
+			h.observed.Containers[i].NotObserved = false
 		}
 	}
-	l.record.Blind = sets.Union(l.record.Blind, seen.Blind)
-	l.table.Reservations = append(l.record.Reservations(), l.doubts...)
-	if seen.Baseline != nil {
-		l.table.Steps = l.table.Steps.WithoutVarying(seen.Baseline.Steps)
+	h.observed.Blind = sets.Union(h.observed.Blind, appRecord.Blind)
+	h.table.Reservations = append(h.observed.Reservations(), h.errorsUnderLoad...)
+	if appRecord.Baseline != nil {
+		h.table.Steps = h.table.Steps.WithoutVarying(appRecord.Baseline.Steps)
 	}
 }

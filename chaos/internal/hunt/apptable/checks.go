@@ -15,7 +15,7 @@ import (
 // This file reads the table by its checks: which have held, and which were not judged.
 
 // AcceptedUnder implements ledger.Ledger.Known.
-func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
+func (t *Table) AcceptedUnder(entry string) (all []ledger.KnownFailure) {
 	for _, f := range t.Known {
 		if !f.Accepts(entry) {
 			continue
@@ -24,7 +24,7 @@ func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
 		isOfData := application.IsWorkCheck(f.Check) || slices.Contains(t.Invariants, f.Check)
 		isCommon := isOfData && slices.Contains(f.Entries, known.All)
 		for _, check := range application.CoveredBy(f.Check, t.Load) {
-			all = append(all, ledger.Acceptance{Check: check, OnlyHit: f.OnlyHit(), Common: isCommon})
+			all = append(all, ledger.KnownFailure{Check: check, InFlightOnly: f.OnlyHit(), UnderAllEntries: isCommon})
 		}
 	}
 	return all
@@ -46,9 +46,9 @@ func (t *Table) KnownChecks() (checks []string) {
 // Unanswered returns the cells that keep a hunt from passing, each with only those invariants that lack both a result and an excuse.
 func (t *Table) Unanswered() (cells []huntlist.Cell) {
 	for _, c := range t.Cells {
-		c.NotJudged = sets.Filter(c.NotJudged, func(open ledger.OpenCheck) bool {
+		c.NotJudged = sets.Filter(c.NotJudged, func(open ledger.InconclusiveCheck) bool {
 			needsResult := open.Cause != ledger.Ignored && slices.Contains(t.Invariants, open.Check)
-			excuses := func(a ledger.Acceptance) bool { return a.Check == open.Check && !a.OnlyHit }
+			excuses := func(a ledger.KnownFailure) bool { return a.Check == open.Check && !a.InFlightOnly }
 			return needsResult && !slices.ContainsFunc(t.AcceptedUnder(c.Name()), excuses)
 		})
 		if len(c.NotJudged) > 0 {
@@ -64,7 +64,7 @@ func (t *Table) AcceptingShadowed(listed []known.Finding) (added []known.Finding
 
 	for _, name := range t.Invariants {
 		f := known.Finding{Check: name, Reason: "it cannot be checked while another check fails"}
-		isShadowed := func(open ledger.OpenCheck) bool { return open.Check == name && open.Cause == ledger.Shadowed }
+		isShadowed := func(open ledger.InconclusiveCheck) bool { return open.Check == name && open.Cause == ledger.Shadowed }
 		for _, c := range cells {
 			lists := func(other known.Finding) bool {
 				return other.Check == name && !other.OnlyHit() && other.Lists(c.Name())
@@ -82,7 +82,7 @@ func (t *Table) AcceptingShadowed(listed []known.Finding) (added []known.Finding
 
 // NotJudgedLines returns a sentence for each check that one of the cells lacks.
 func NotJudgedLines(cells []huntlist.Cell) (lines []string) {
-	var first []ledger.OpenCheck
+	var first []ledger.InconclusiveCheck
 	entries := map[string][]string{}
 	for _, c := range cells {
 		for _, open := range c.NotJudged {

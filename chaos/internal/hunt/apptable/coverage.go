@@ -31,7 +31,7 @@ func (t *Table) DataText() string {
 // UncoveredLines returns a sentence for each thing that the table does not show.
 func (t *Table) UncoveredLines() []string {
 	var rest []string
-	others := []ledger.Status{ledger.Failed, ledger.Known, ledger.Suspected, ledger.Undeclared, ledger.NoResult, ledger.NotObserved, ledger.Untried}
+	others := []ledger.Status{ledger.Failed, ledger.Known, ledger.Suspected, ledger.Undeclared, ledger.NoResult, ledger.NotObserved, ledger.Pending}
 	for _, status := range others {
 		if cells := huntlist.WithStatus(t.Listed(), status); len(cells) > 0 {
 			rest = append(rest, fmt.Sprintf("%d %s", len(cells), cells[0].Meaning()))

@@ -17,7 +17,7 @@ func (t *Table) Blocks(anchorOf func(huntlist.Cell) string) []document.Block {
 	blocks := []document.Block{t.servicesPart()}
 
 	byClock := t.gridsByClock(anchorOf)
-	isTried := func(c huntlist.Cell) bool { return c.Status != ledger.Untried && !c.AtStep }
+	isTried := func(c huntlist.Cell) bool { return c.Status != ledger.Pending && !c.AtStep }
 	if slices.ContainsFunc(t.Cells, isTried) {
 		blocks = append(blocks, byClock...)
 	} else {
@@ -28,8 +28,8 @@ func (t *Table) Blocks(anchorOf func(huntlist.Cell) string) []document.Block {
 
 // gridsByClock gives the links a table of their own, because they share no column with the services. The last table has the legend.
 func (t *Table) gridsByClock(anchorOf func(huntlist.Cell) string) []document.Block {
-	atServices := t.at(ledger.AtService)
-	atLinks := t.at(ledger.AtLink)
+	atServices := t.at(ledger.ServiceTarget)
+	atLinks := t.at(ledger.ConnectionTarget)
 	services := gridOf(atServices, nil, anchorOf)
 	links := gridOf(atLinks, nil, anchorOf)
 
@@ -46,7 +46,7 @@ func (t *Table) gridsByClock(anchorOf func(huntlist.Cell) string) []document.Blo
 }
 
 func (t *Table) stepsPart(anchorOf func(huntlist.Cell) string) document.OnPages {
-	cells := t.at(ledger.AtStep)
+	cells := t.at(ledger.RequestStepTarget)
 	if len(cells) == 0 {
 		return nil
 	}

@@ -65,8 +65,8 @@ func (s Suspicion) String() string {
 }
 
 // at returns the cells of one table.
-func (t *Table) at(place ledger.Place) []huntlist.Cell {
-	return sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.Place() == place && (c.Listed || c.Status != ledger.Untried) })
+func (t *Table) at(place ledger.TargetKind) []huntlist.Cell {
+	return sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.Place() == place && (c.Listed || c.Status != ledger.Pending) })
 }
 
 // AddSuspicion adds one unless the table has its like.

@@ -36,7 +36,7 @@ func TestAHuntWithAFindingRunsItsScenariosBeforeItShrinksOrDrawsMore(t *testing.
 	}
 
 	s, _, err := hunted(t, bug, withList, withRounds(60), watchingList)
-	if err != nil || len(s.Findings) != 1 || len(huntlist.WithStatus(s.Scenarios.Cells, ledger.Untried)) > 0 {
+	if err != nil || len(s.Findings) != 1 || len(huntlist.WithStatus(s.Scenarios.Cells, ledger.Pending)) > 0 {
 		t.Fatalf("seed 1: %v: want one finding and a finished list:\n%s", err, s.Page())
 	}
 

@@ -57,12 +57,12 @@ type failedCheck struct {
 
 func newList(s *hunt.State) *list {
 	l := &list{State: s, running: map[uint64]*ledger.Plan{}, rowOf: map[uint64]*row{}}
-	l.ledger.Earlier = summary.ReadEarlier(s.Earlier, s.Summary.System)
+	l.ledger.EarlierResults = summary.ReadEarlier(s.Earlier, s.Summary.System)
 	fitting, unfit := s.Space.Scenarios()
 	s.Summary.Scenarios = &summary.Scenarios{List: s.NewList(), Unfit: unfit}
 
 	for _, scenario := range fitting {
-		entry := ledger.Entry{Fault: scenario.Name, Part: ledger.Main}
+		entry := ledger.Entry{Fault: scenario.Name, Phase: ledger.MainPhase}
 		l.entries = append(l.entries, entry)
 		if s.Shard.Has(entry) {
 			l.enlist(entry, scenario)
@@ -72,7 +72,7 @@ func newList(s *hunt.State) *list {
 }
 
 func (l *list) enlist(entry ledger.Entry, scenario scenarios.Scenario) {
-	l.ledger.List(entry)
+	l.ledger.AddEntries(entry)
 	l.rows = append(l.rows, &row{Scenario: scenario})
 	if len(scenario.Plan()) > 0 {
 		l.Summary.Expect(l.Space.ScenarioRun(scenario, 0, false).Schedule.Planned()...)
@@ -114,7 +114,7 @@ func (l *list) begin(r *row) swarm.Run {
 
 	r.runs++
 	l.rowOf[seed] = r
-	l.running[seed] = l.ledger.Begin([]ledger.Waiting{{Entry: ledger.Entry{Fault: r.Name}}})
+	l.running[seed] = l.ledger.StartRun([]ledger.QueuedEntry{{Entry: ledger.Entry{Fault: r.Name}}})
 	return run
 }
 
@@ -136,7 +136,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 
 	evidence, reached := r.Reached(o.Run.Load, o.Faults)
 	outcome := outcomeOf(o, reached)
-	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome, Asks: o.Asks}}})
+	l.ledger.RecordRun(&ledger.RunResult{Plan: l.running[seed], EntryResults: []ledger.EntryResult{{Outcome: outcome, HasUndeclaredBehavior: o.Asks}}})
 	delete(l.running, seed)
 
 	r.withoutWrite = max(r.withoutWrite, o.WithoutWrite)
@@ -151,12 +151,12 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 	}
 
 	switch {
-	case outcome == ledger.Cut:
+	case outcome == ledger.Aborted:
 	case reached && o.Judged():
 		r.reached = true
 		r.evidence = evidence
 	case r.reached:
-	case outcome == ledger.Missed:
+	case outcome == ledger.FaultUnverified:
 		r.evidence = evidence
 		o.Kept = o.Kept || r.runs == 1 // its logs may say why
 		lines = append(lines, "its situation did not occur: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
@@ -211,7 +211,7 @@ func (l *list) skip(why string, isHopeless func(*row) bool) {
 		}
 		r.skipped = true
 		r.evidence = cmp.Or(r.evidence, "not run, because "+why)
-		l.ledger.Add(&ledger.Try{Plan: l.ledger.Begin([]ledger.Waiting{waiting}), Results: []ledger.Result{{Outcome: ledger.Excused}}})
+		l.ledger.RecordRun(&ledger.RunResult{Plan: l.ledger.StartRun([]ledger.QueuedEntry{waiting}), EntryResults: []ledger.EntryResult{{Outcome: ledger.FailureTolerated}}})
 	}
 }
 
@@ -219,32 +219,32 @@ func (l *list) skip(why string, isHopeless func(*row) bool) {
 func outcomeOf(o *hunt.Outcome, reached bool) ledger.Outcome {
 	switch {
 	case o.Expense != "": // a second try would cost as much
-		return ledger.Excused
+		return ledger.FailureTolerated
 	case o.Interrupted:
-		return ledger.Cut
+		return ledger.Aborted
 	case len(o.Symptoms) > 0 || !o.Judged() || !o.Recovered():
-		return ledger.Unjudged
+		return ledger.FailedOrUnchecked
 	case !reached:
-		return ledger.Missed
+		return ledger.FaultUnverified
 	}
 	return ledger.Recovered
 }
 
 // update tells the ledger what has become of the failures, and makes the table of the summary.
 func (l *list) update(variants []*Variant) {
-	var cases []ledger.Case
+	var cases []ledger.TriagedFailure
 	for _, r := range l.rows {
-		blame := func(symptom string, standing ledger.Standing) {
-			cases = append(cases, ledger.Case{Failure: ledger.Failure{Check: symptom, Blamed: []string{r.Name}}, Standing: standing})
+		blame := func(symptom string, standing ledger.TriageState) {
+			cases = append(cases, ledger.TriagedFailure{Failure: ledger.Failure{Check: symptom, Suspects: []string{r.Name}}, State: standing})
 		}
 		for _, f := range r.failures {
 			blame(f.symptom, f.standing(variants))
 		}
 		for _, symptom := range r.accepted {
-			blame(symptom, ledger.Accepted)
+			blame(symptom, ledger.AcceptedAsKnown)
 		}
 	}
-	l.ledger.Blame(cases)
+	l.ledger.AttributeFailures(cases)
 
 	table := l.Summary.Scenarios
 	l.Tabulate(&table.List, &l.ledger, l.entries)
@@ -253,7 +253,7 @@ func (l *list) update(variants []*Variant) {
 		c.Evidence = r.evidence
 		c.WithoutWrite = r.withoutWrite
 		c.Warning = r.warning
-		lacksResult := c.Status == ledger.Untried || c.Status == ledger.NoResult
+		lacksResult := c.Status == ledger.Pending || c.Status == ledger.NoResult
 		if lacksResult && (c.Unproven > 0 || r.skipped) {
 			c.Status = ledger.NotReached
 		}
@@ -267,7 +267,7 @@ func (l *list) update(variants []*Variant) {
 }
 
 // standing is that of the variant that the run has begun, or else of the surest one with the symptom.
-func (f failedCheck) standing(variants []*Variant) ledger.Standing {
+func (f failedCheck) standing(variants []*Variant) ledger.TriageState {
 	if f.safety {
 		return ledger.Confirmed
 	}
@@ -281,7 +281,7 @@ func (f failedCheck) standing(variants []*Variant) ledger.Standing {
 	case slices.ContainsFunc(holders, (*Variant).Confirmed):
 		return ledger.Confirmed
 	case len(holders) > 0 && len(sets.Filter(holders, (*Variant).IsDismissed)) == len(holders):
-		return ledger.Dismissed
+		return ledger.BlamedOnOverload
 	}
-	return ledger.Open
+	return ledger.Unconfirmed
 }

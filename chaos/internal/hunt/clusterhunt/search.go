@@ -104,7 +104,7 @@ func (s *searcher) begin(ctx context.Context) error {
 			ownname.Command() + " list NAME explains one")
 	}
 	s.failedBefore = s.earlierFailures(last)
-	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
+	if len(s.list.ledger.EarlierResults)+len(s.failedBefore) > 0 {
 		s.Say("resuming an earlier hunt: previous failures first, then what is not covered yet; use a new --out to start over")
 	}
 	s.Say(fmt.Sprintf("injecting %s; %s", humanize.Count(len(s.Summary.Faults), "fault type"), atATime))

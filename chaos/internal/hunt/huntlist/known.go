@@ -28,7 +28,7 @@ func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(
 // Fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
 func (l *List) Fate(f KnownFinding, load []application.Command) (listed, failed, passed int) {
 	for _, c := range slices.Concat(l.Cells, l.Elsewhere) {
-		if !f.Lists(c.Name()) || !c.Listed && c.Status == ledger.Untried {
+		if !f.Lists(c.Name()) || !c.Listed && c.Status == ledger.Pending {
 			continue
 		}
 

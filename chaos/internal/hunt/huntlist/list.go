@@ -54,7 +54,7 @@ type Cell struct {
 	Status ledger.Status `json:"status"`
 	Known  []string      `json:"known,omitempty"` // the checks that have failed as the team has accepted
 
-	NotJudged []ledger.OpenCheck `json:"not_judged,omitempty"`
+	NotJudged []ledger.InconclusiveCheck `json:"not_judged,omitempty"`
 
 	// LastTried is the start of the latest hunt that has tried it. FailedBefore is the result of that hunt, unless it is this one.
 	LastTried    time.Time `json:"last_tried,omitzero"`
@@ -78,11 +78,11 @@ type Cell struct {
 // CellOf returns the stored form of an entry.
 func CellOf(e ledger.Entry, position int, tally ledger.Tally) Cell {
 	return Cell{
-		Target: e.Target, Link: e.Place == ledger.AtLink, AtStep: e.Place == ledger.AtStep, Fault: e.Fault,
-		Listed: e.Part != ledger.Alike, FirstPass: e.Part == ledger.FirstPass, Position: position,
-		Status: tally.Status(), Known: tally.Known, Failed: tally.Failed, Suspect: len(tally.Failed)+len(tally.Suspected) > 0,
-		Proven: tally.Recovered, Unobserved: tally.Unobserved, Unproven: tally.Missed, Took: tally.Took,
-		GivenUp: tally.Status() == ledger.NoResult, NotJudged: tally.NotJudged,
+		Target: e.Target, Link: e.TargetKind == ledger.ConnectionTarget, AtStep: e.TargetKind == ledger.RequestStepTarget, Fault: e.Fault,
+		Listed: e.Phase != ledger.RedundantPhase, FirstPass: e.Phase == ledger.FirstPassPhase, Position: position,
+		Status: tally.Status(), Known: tally.KnownChecks, Failed: tally.FailedChecks, Suspect: len(tally.FailedChecks)+len(tally.SuspectedChecks) > 0,
+		Proven: tally.Recovered, Unobserved: tally.TargetIdle, Unproven: tally.FaultUnverified, Took: tally.LongestRecovery,
+		GivenUp: tally.Status() == ledger.NoResult, NotJudged: tally.InconclusiveChecks,
 	}
 }
 
@@ -93,21 +93,21 @@ func (c Cell) Name() string { return ledger.Entry{Fault: c.Fault, Target: c.Targ
 func (c Cell) IsScenario() bool { return c.Target == "" }
 
 // Place says where the fault of an entry hits.
-func (c Cell) Place() ledger.Place {
+func (c Cell) Place() ledger.TargetKind {
 	switch {
 	case c.AtStep:
-		return ledger.AtStep
+		return ledger.RequestStepTarget
 	case c.Link:
-		return ledger.AtLink
+		return ledger.ConnectionTarget
 	}
-	return ledger.AtService
+	return ledger.ServiceTarget
 }
 
 // Listed returns the list. Its length is the one size that all results name.
 func (l *List) Listed() []Cell { return sets.Filter(l.Cells, func(c Cell) bool { return c.Listed }) }
 
 // IsDone reports whether an entry needs no further run.
-func IsDone(status ledger.Status) bool { return status != ledger.Untried && status != ledger.Suspected }
+func IsDone(status ledger.Status) bool { return status != ledger.Pending && status != ledger.Suspected }
 
 // WithStatus returns the cells that have it.
 func WithStatus(cells []Cell, status ledger.Status) []Cell {
@@ -183,7 +183,7 @@ func (l *List) Rest() (names []string) {
 		return nil
 	}
 	for _, c := range l.Listed() {
-		if c.Status == ledger.Untried || c.Status == ledger.NotReached && !c.GivenUp {
+		if c.Status == ledger.Pending || c.Status == ledger.NotReached && !c.GivenUp {
 			names = append(names, c.Name())
 		}
 	}

@@ -16,7 +16,7 @@ type sign struct {
 }
 
 var signs = []sign{
-	{ledger.Untried, "–", "not covered (not run to completion)", "untried"},
+	{ledger.Pending, "–", "not covered (not run to completion)", "untried"},
 	{ledger.Passed, "ok", "the fault was verified and the application recovered", "recovered"},
 	{ledger.Failed, "FAIL", "failed", "found"},
 	{ledger.Suspected, "fail?", "inconclusive (a check failed, but this fault is not confirmed as the cause)", "doubtful"},

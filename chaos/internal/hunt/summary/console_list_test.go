@@ -70,7 +70,7 @@ func TestTheConsoleHasALineForEachSubjectAndNamesOnlyTheMissedScenario(t *testin
 
 func TestTheEndOfAHuntAnswersFourQuestionsInOrder(t *testing.T) {
 	cluster := afterTheList()
-	cluster.Scenarios.Cells[0].Status = ledger.Untried
+	cluster.Scenarios.Cells[0].Status = ledger.Pending
 	application := &Summary{Table: &apptable.Table{List: cluster.Scenarios.List}}
 	order := regexp.MustCompile(`(?s)What is broken\n.+What was tested\n.+What was not covered\n.+What to do next\n.+--until list.+\nPASS `)
 
@@ -129,7 +129,7 @@ func TestWhatWasNotTriedHasEachScenarioAndSituationWithoutAVerdict(t *testing.T)
 	s.Scenarios.Unfit = []scope.Gap{{What: "an-unfit-one", Why: "it needs five nodes"}}
 	s.Rounds = &rounds.Coverage{Rounds: 1, Missing: []string{"a rare situation"}}
 	wanted := []string{"an-unfit-one", "a rare situation"}
-	for i, status := range []ledger.Status{ledger.Untried, ledger.NotReached, ledger.NoResult} {
+	for i, status := range []ledger.Status{ledger.Pending, ledger.NotReached, ledger.NoResult} {
 		s.Scenarios.Cells[i].Status = status
 		wanted = append(wanted, s.Scenarios.Cells[i].Name())
 	}

@@ -90,7 +90,7 @@ func (s *Summary) next() document.Command {
 		return document.Command{}
 	case len(s.list().Rest()) > 0:
 		return next(s.Again+" "+huntlist.WholeList, "finishes the list")
-	case len(huntlist.WithStatus(s.list().Listed(), ledger.Untried)) > 0:
+	case len(huntlist.WithStatus(s.list().Listed(), ledger.Pending)) > 0:
 		return next(s.Again+" --until list", "runs the rest of the list")
 	case s.Verdict == verdict.Pass:
 		return next(s.Again+" --for 1h", "keeps searching")

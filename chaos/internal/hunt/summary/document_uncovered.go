@@ -77,7 +77,7 @@ func (l *Scenarios) uncoveredLines() (lines []string) {
 	if l == nil {
 		return nil
 	}
-	if untried := huntlist.WithStatus(l.Cells, ledger.Untried); len(untried) > 0 {
+	if untried := huntlist.WithStatus(l.Cells, ledger.Pending); len(untried) > 0 {
 		lines = append(lines, humanize.Count(len(untried), "scenario")+" not covered: the hunt ended first")
 	}
 	return slices.Concat(lines, atMost(l.missedLines(), missedMax), atMost(l.shortUnfitLines(), unfitMax))

@@ -58,11 +58,11 @@ func (s *Summary) applicationDoubt() string {
 	t := s.Table
 	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.IsDismissed() && !f.isUnexplained() })
 	firstPass := sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.FirstPass })
-	untried := huntlist.WithStatus(firstPass, ledger.Untried)
+	untried := huntlist.WithStatus(firstPass, ledger.Pending)
 	noResult := huntlist.WithStatus(firstPass, ledger.NoResult)
 
 	// A small shard may have only entries that show nothing. The verdict of all shards decides then.
-	shardIsDone := t.Shard != "" && (t.Until == huntlist.UntilFirstPass || len(huntlist.WithStatus(t.Listed(), ledger.Untried)) == 0)
+	shardIsDone := t.Shard != "" && (t.Until == huntlist.UntilFirstPass || len(huntlist.WithStatus(t.Listed(), ledger.Pending)) == 0)
 	showsNothing := len(huntlist.WithStatus(t.Cells, ledger.Passed))+len(huntlist.WithStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
 
 	switch {
@@ -96,7 +96,7 @@ func (s *Summary) applicationDoubt() string {
 
 // hasHeld reports whether some entry has judged a check, and none has failed it or left it open.
 func (s *Summary) hasHeld(check string) bool {
-	isOpen := func(open ledger.OpenCheck) bool { return open.Check == check }
+	isOpen := func(open ledger.InconclusiveCheck) bool { return open.Check == check }
 	lacks := func(c huntlist.Cell) bool {
 		return slices.Contains(c.Known, check) || slices.ContainsFunc(c.NotJudged, isOpen)
 	}

@@ -155,7 +155,7 @@ func (s *Summary) project() string {
 func oneForEachCheck(t *apptable.Table, all []*Finding) (joined []*Finding) {
 	ranks := map[string][]int{}
 	for _, c := range t.Cells {
-		ranks[c.Name()] = ledger.Rarity(c.FirstPass, c.Place(), c.Position)
+		ranks[c.Name()] = ledger.ExampleRank(c.FirstPass, c.Place(), c.Position)
 	}
 	rank := func(f *Finding) []int {
 		switch {

@@ -126,9 +126,9 @@ func addStatuses(t *apptable.Table, findings []*Finding) {
 			continue
 		}
 
-		tally := ledger.Tally{Recovered: c.Proven, Unobserved: c.Unobserved, Missed: c.Unproven, Suspected: c.Failed}
+		tally := ledger.Tally{Recovered: c.Proven, TargetIdle: c.Unobserved, FaultUnverified: c.Unproven, SuspectedChecks: c.Failed}
 		if findingOf(c, findings) != nil {
-			tally.Failed = c.Failed
+			tally.FailedChecks = c.Failed
 		}
 		t.Cells[i].Status = tally.Status()
 		t.BeforeLedger = true
@@ -136,8 +136,8 @@ func addStatuses(t *apptable.Table, findings []*Finding) {
 }
 
 // ReadEarlier returns what earlier hunts of a system knew about each entry. Each hunt passes that on for its own list.
-func ReadEarlier(dirs []string, system string) map[string]ledger.Past {
-	earlier := map[string]ledger.Past{}
+func ReadEarlier(dirs []string, system string) map[string]ledger.EarlierResult {
+	earlier := map[string]ledger.EarlierResult{}
 	for _, dir := range dirs {
 		s, err := Read(dir)
 		hasLedger := s.Scenarios != nil || s.Table != nil && !s.Table.BeforeLedger
@@ -146,9 +146,9 @@ func ReadEarlier(dirs []string, system string) map[string]ledger.Past {
 		}
 
 		for _, c := range s.list().Cells {
-			if past, listed := earlier[c.Name()]; !listed || c.LastTried.After(past.Tried) {
+			if past, listed := earlier[c.Name()]; !listed || c.LastTried.After(past.LastRun) {
 				hasFailed := c.FailedBefore || c.Suspect || c.Status == ledger.Known && !c.IsScenario()
-				earlier[c.Name()] = ledger.Past{Tried: c.LastTried, Failed: hasFailed, Checks: slices.Concat(c.Failed, c.Known)}
+				earlier[c.Name()] = ledger.EarlierResult{LastRun: c.LastTried, Failed: hasFailed, FailedChecks: slices.Concat(c.Failed, c.Known)}
 			}
 		}
 	}

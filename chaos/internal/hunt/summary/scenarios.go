@@ -90,7 +90,7 @@ func (l *Scenarios) mostlyMissed() string {
 	if l == nil {
 		return ""
 	}
-	tried := len(l.Cells) - len(huntlist.WithStatus(l.Cells, ledger.Untried))
+	tried := len(l.Cells) - len(huntlist.WithStatus(l.Cells, ledger.Pending))
 	missed := huntlist.WithStatus(l.Cells, ledger.NotReached)
 	if 2*len(missed) <= tried {
 		return ""
@@ -150,7 +150,7 @@ func (l *Scenarios) Extent() string {
 
 // countsBesidePassed returns a text such as "2 not covered" for each other status that a cell has.
 func countsBesidePassed(cells []huntlist.Cell) (counts []string) {
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Known, ledger.NoResult, ledger.Untried} {
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Known, ledger.NoResult, ledger.Pending} {
 		if n := len(shownAs(cells, status)); n > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", n, status.Word()))
 		}
@@ -188,7 +188,7 @@ func (l *Scenarios) notTried() (lines []string) {
 		return nil
 	}
 
-	for _, status := range []ledger.Status{ledger.Untried, ledger.NoResult} {
+	for _, status := range []ledger.Status{ledger.Pending, ledger.NoResult} {
 		names := sets.Map(shownAs(l.Cells, status), huntlist.Cell.Name)
 		if len(names) > 0 {
 			lines = append(lines, fmt.Sprintf("Scenarios, %s: %s", status.Word(), strings.Join(names, ", ")))

@@ -11,41 +11,41 @@ import (
 )
 
 // overtimeAfter returns three minutes for the default time limit. That outlasts the usual lockouts and pauses between retries.
-func overtimeAfter(bound time.Duration) time.Duration {
-	return min(6*bound, max(3*time.Minute, 2*bound))
+func extendedWaitFor(recoveryLimit time.Duration) time.Duration {
+	return min(6*recoveryLimit, max(3*time.Minute, 2*recoveryLimit))
 }
 
 // orderOvertime lets a copy go on watching its failure if it may become the example of a finding: it has one entry, and no more ordinary
 // one has had an overtime for the check.
-func (l *listing) orderOvertime(ctx context.Context, c *copyRun, overdue []string) (order application.Order) {
-	l.Lock()
-	defer l.Unlock()
+func (h *appHunt) answerOverdueChecks(ctx context.Context, run *activeRun, overdue []string) (order application.Order) {
+	h.Lock()
+	defer h.Unlock()
 
-	entries := c.plan.Entries()
+	entries := run.plan.Entries()
 	if len(entries) != 1 {
 		return order
 	}
-	e := entries[0]
-	rarity := ledger.Rarity(e.Part == ledger.FirstPass, e.Place, slices.Index(ledger.Names(l.list.Entries), e.Name()))
+	entry := entries[0]
+	rank := ledger.ExampleRank(entry.Phase == ledger.FirstPassPhase, entry.TargetKind, slices.Index(ledger.Names(h.list.Entries), entry.Name()))
 
 	isKnown := func(check string) bool {
-		return l.ledger.Accepts(ledger.Failure{Check: check, Blamed: []string{e.Name()}, Hit: true})
+		return h.ledger.IsKnownFailure(ledger.Failure{Check: check, Suspects: []string{entry.Name()}, InFlightOnly: true})
 	}
 	if slices.ContainsFunc(overdue, isKnown) { // the others may only follow from it
 		return order
 	}
 
 	for _, check := range overdue {
-		if l.timed[check] == nil || slices.Compare(rarity, l.timed[check]) < 0 {
-			l.timed[check] = rarity
-			order.Overtime = overtimeAfter(l.list.Known.Bound)
+		if h.extendedWaitRank[check] == nil || slices.Compare(rank, h.extendedWaitRank[check]) < 0 {
+			h.extendedWaitRank[check] = rank
+			order.Overtime = extendedWaitFor(h.list.Known.Bound)
 		}
 	}
 
 	// The finding must still be confirmed in time. In virtual time, an overtime costs about as much as the copy so far, and so does the control.
-	if !l.Space.Virtual {
+	if !h.Space.Virtual {
 		order.Overtime = min(order.Overtime, hunt.TimeLeft(ctx)/2)
-	} else if hunt.TimeLeft(ctx) < 4*time.Since(c.began) {
+	} else if hunt.TimeLeft(ctx) < 4*time.Since(run.startedAt) {
 		order.Overtime = 0
 	}
 	return order

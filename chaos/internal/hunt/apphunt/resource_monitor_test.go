@@ -38,16 +38,16 @@ func TestAsManyCopiesRunAsCoresAndMemoryAllow(t *testing.T) {
 		waits                  bool
 		want                   int
 	}{
-		{300, 1, true, copiesPerCoreMax * cores},
+		{300, 1, true, runsPerCoreMax * cores},
 		{300, 1, false, usual},
 		{3000, 1, true, 2},
 		{7000, 1, false, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			gauge := StartGauge(machineWithCopy{time.Now(), c.mebibytes, c.busyPercent})
+			gauge := StartResourceMonitor(machineWithCopy{time.Now(), c.mebibytes, c.busyPercent})
 			defer gauge.Stop()
 			time.Sleep(70 * time.Second) // in the bubble
-			if got, why := gauge.Copies(usual, cores, c.waits); got != c.want {
+			if got, why := gauge.ParallelRunsMax(usual, cores, c.waits); got != c.want {
 				t.Errorf("%+v: %d copies, because %s", c, got, why)
 			}
 		})
@@ -56,20 +56,20 @@ func TestAsManyCopiesRunAsCoresAndMemoryAllow(t *testing.T) {
 
 func TestWithoutProcTheUsualNumberOfCopiesRuns(t *testing.T) {
 	t.Parallel()
-	gauge := StartGauge(fstest.MapFS{})
+	gauge := StartResourceMonitor(fstest.MapFS{})
 	defer gauge.Stop()
-	if got, _ := gauge.Copies(3, 2, true); got != 3 {
+	if got, _ := gauge.ParallelRunsMax(3, 2, true); got != 3 {
 		t.Errorf("%d copies, want 3", got)
 	}
 }
 
 func TestTheGaugeTellsHowBusyTheCoresAre(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gauge := StartGauge(machineWithCopy{began: time.Now(), busyPercent: 25})
+		gauge := StartResourceMonitor(machineWithCopy{began: time.Now(), busyPercent: 25})
 		defer gauge.Stop()
 		time.Sleep(10 * time.Second) // in the bubble
 
-		if got := gauge.Busy(copyGap); got != 0.25 {
+		if got := gauge.BusyShare(runStartGap); got != 0.25 {
 			t.Errorf("the share is %v, want 0.25", got)
 		}
 	})

@@ -80,7 +80,7 @@ func TestAnEntryDoesNotPassInACopyThatIsCutBeforeALateFailureCouldShow(t *testin
 	a := newApp()
 	s, _ := a.hunt(t, lasting(115*time.Second))
 
-	if got := statusesOf(s)["kill at db"]; got != ledger.Untried || !slices.Contains(a.copies[0], resetOfLink) {
+	if got := statusesOf(s)["kill at db"]; got != ledger.Pending || !slices.Contains(a.copies[0], resetOfLink) {
 		t.Errorf("the kill is %s after %q", got, a.copies)
 	}
 }
@@ -233,7 +233,7 @@ func TestNoFurtherCopyStartsWhileTheCoresAreBusy(t *testing.T) {
 		})
 		return a.mostRunning - 1 // without the control
 	}
-	if idle, busy := copies(0.1), copies(1); busy != copiesMin || idle <= busy {
+	if idle, busy := copies(0.1), copies(1); busy != parallelRunsMin || idle <= busy {
 		t.Errorf("%d copies run with idle cores, and %d with busy ones", idle, busy)
 	}
 }
@@ -245,7 +245,7 @@ func TestTwoCopiesAndTheControlLeaveRoomIfEachNeedsAFifthOfTheCores(t *testing.T
 		h.Busy = func(time.Duration) float64 { return 0.6 }
 	})
 
-	if copies := a.mostRunning - 1; copies <= copiesMin {
+	if copies := a.mostRunning - 1; copies <= parallelRunsMin {
 		t.Errorf("only %d copies have run beside the control", copies)
 	}
 }
