@@ -138,9 +138,9 @@ func (l *List) allows(e ledger.Entry) bool {
 	return why == ""
 }
 
-// The lanes of the entries that need copies of their own.
+// The run groups of the entries that need runs of their own.
 const (
-	LongFaultGroup = "long"  // such a copy mostly waits
+	LongFaultGroup = "long"  // such a run mostly waits
 	crowdGroup     = "crowd" // it has many clients
 	twiceGroup     = "twice" // with the name of a request, whose repetition may spoil the invariants without being a failure
 )
@@ -306,7 +306,8 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 
 	// Steps would crowd out the other entries, and need no luck.
 	short := sets.Filter(entries, func(e ledger.Entry) bool {
-		return e.RunGroup != LongFaultGroup && e.RunGroup != crowdGroup && e.RunGroup != BurstGroup && e.TargetKind != ledger.RequestStepTarget && e.Fault != secondCopy
+		return e.RunGroup != LongFaultGroup && e.RunGroup != crowdGroup && e.RunGroup != BurstGroup &&
+			e.TargetKind != ledger.RequestStepTarget && e.Fault != secondCopy
 	})
 	if len(short) == 0 {
 		lane := pick(r, entries).RunGroup

@@ -1,22 +1,22 @@
-// Package ledger keeps the books of the list of a hunt: which entries there are, which comes next, and what each has shown. It has
-// no lock, no clock and no files.
+// Package ledger is the bookkeeping of a hunt, which searches for bugs by working through a list of faults. The ledger decides what runs
+// next, triages failures, and gives each entry of the list its status. It has no lock, no clock and no files.
 //
-//	plan := l.Begin(queue) // for a fresh copy; or l.Probe
-//	l.Extend(plan, queue)  // whenever that copy asks for more
-//	l.Add(try)             // when it has ended
-//	l.Status(name)
+// An entry is one fault at one target, such as "kill at db". A run starts a fresh deployment of the application, and injects one batch of
+// entries after another, with a wait for recovery after each. A batch is usually a single entry. The run ends at its first failed check,
+// unless only the requests in flight during the fault went wrong. The first pass is the set of entries without which no hunt passes.
 //
-// These are the rules:
+// For example, suppose that api never reconnects after db is killed:
 //
-//  1. An entry is one fault at one target. It gets its name when it is made, and keeps it (entry.go).
-//  2. A copy tries one round after the other, and ends at its first failure, unless only the requests that a fault has hit are wrong. A
-//     round is one entry, or some faults at steps that share the wait for the recovery (queue.go).
-//  3. A failure is tried again in fresh copies, with fewer and fewer entries. An entry that fails alone is a finding, unless the project
-//     fails the same check without faults. Wrong data needs no repetition, but a slow recovery does. Once a check has its finding,
-//     further entries join it without a repetition (cases.go).
-//  4. A finding is one check, with all entries under which it fails. A known finding accepts only the pairs of check and entry that it lists,
-//     and may be limited to the requests that a fault has hit.
-//  5. Status is the only place that says what an entry has shown (ledger.go).
+//	l.AddEntries(killCache, killDB, killAPI)
+//	plan := l.StartRun(l.Queue(ThroughList)) // "kill at cache"; the application recovers
+//	l.ExtendRun(plan, l.Queue(ThroughList))  // "kill at db" in the same run; api stays down, which ends the run
+//	l.RecordRun(result)                      // the failure is Unconfirmed, and l.Status("kill at db") is Suspected
+//	plan = l.StartRerun(false)               // "kill at db" alone, in a fresh deployment; api stays down again
+//	l.RecordRun(result)                      // the rerun's failure is Confirmed, the first one is a Duplicate, and the status is Failed
 //
-// The entries of a cluster are scenarios, each with a run of its own. Its hunt shrinks failures by itself, and tells the result to Blame.
+// l.Findings now returns one finding: the failed check, with all entries under which it fails. Wrong data is confirmed by a single run with
+// one entry, but a slow recovery must occur twice. A team can accept failures in known.yml, by check and entry; these get no reruns.
+//
+// In the hunt of a cluster, each entry is a scenario with a run of its own. That hunt shrinks failures by itself, and passes the result to
+// [Ledger.AttributeFailures].
 package ledger

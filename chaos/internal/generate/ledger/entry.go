@@ -8,7 +8,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Entry is one fault at one service, connection or step, or a scenario of a cluster.
+// Entry is one item on a hunt's list: one fault at one service, connection or request step, or one scenario of a cluster.
 type Entry struct {
 	Fault      string // such as "long-cut", or the name of the scenario
 	Target     string // such as "api → db"; empty for a scenario
@@ -17,16 +17,16 @@ type Entry struct {
 
 	Events []schedule.Event // their times count from the first one
 	Load   schedule.Load
-	// Patient is the length of the fault after a try without evidence. Zero keeps the length.
+	// RetryFaultDuration replaces the fault's duration after a run in which the fault was not verified. Zero keeps the duration.
 	RetryFaultDuration time.Duration
-	// Takes estimates its time on the clock of a copy, with the recovery.
+	// EstimatedDuration covers the fault and the recovery, on the run's own clock, which may be virtual.
 	EstimatedDuration time.Duration
 
-	// Entries share a copy only if they have the same Lane, and a round only if they have the same Batch, which is not empty.
+	// Entries share a run only if they have the same RunGroup, and a batch only if they have the same non-empty BatchKey.
 	RunGroup, BatchKey string
 }
 
-// Name is the same in each hunt, such as "kill at db".
+// Name identifies the entry across hunts, as in "kill at db".
 func (e Entry) Name() string {
 	if e.Target == "" {
 		return e.Fault
@@ -34,26 +34,26 @@ func (e Entry) Name() string {
 	return e.Fault + " at " + e.Target
 }
 
-// Place is the kind of a target, from the most ordinary one.
+// TargetKind says what a fault is aimed at. The most ordinary kind comes first.
 type TargetKind int
 
 const (
 	ServiceTarget TargetKind = iota
 	ConnectionTarget
-	RequestStepTarget
+	RequestStepTarget // one message that a request causes, such as the COMMIT of POST /orders
 )
 
-// Part says when an entry has its turn.
+// Phase says when in a hunt an entry runs.
 type Phase int
 
 const (
 	QuickWinPhase  Phase = iota // cheap, and likely to show a bug
 	FirstPassPhase              // no hunt passes without it
 	MainPhase
-	RedundantPhase // after the list, because another entry stands for it
+	RedundantPhase // after all others, because a similar entry covers it
 )
 
-// Round is the entries before one wait for a recovery.
+// FaultBatch is a sequence of entries that share one wait for recovery. Only faults at request steps share a batch.
 type FaultBatch []Entry
 
 // Names returns the names of entries.
@@ -61,29 +61,30 @@ func Names(entries []Entry) []string {
 	return sets.Map(entries, Entry.Name)
 }
 
-// Plan is what one copy tries.
+// Plan says what one run does.
 type Plan struct {
 	Batches   []FaultBatch
 	Load      schedule.Load
-	FinalWait time.Duration // after the last round, beside the last watch
-	RunGroup  string        // from which it gets further rounds; empty for none
+	FinalWait time.Duration // extra time after the last batch, in addition to the usual observation at the end of a run
+	RunGroup  string        // from which ExtendRun takes further batches; empty if the plan is final
 
 	rerun rerunID
 }
 
-// Entries returns those of all rounds.
+// Entries returns the entries of all batches, in order.
 func (p *Plan) Entries() []Entry { return slices.Concat(p.Batches...) }
 
 // IsProbe reports whether the plan examines an earlier failure.
 func (p *Plan) IsRerun() bool { return p.rerun.original != nil }
 
-// IsAlone reports whether the plan has at most one entry.
+// HasAtMostOneEntry reports whether a failure of this run would leave no doubt about which entry caused it.
 func (p *Plan) HasAtMostOneEntry() bool { return len(p.Entries()) <= 1 }
 
-// roundGap is the time between two rounds. A run waits for a recovery in each gap of this length: see application.Together.
+// batchGap is the time between two batches. A run waits for recovery in each gap of this length: see application.Together.
 const batchGap = time.Second
 
-// Schedule has the events of the entries in their order. A further round changes only its end.
+// Schedule returns the fault schedule of the plan. Adding a batch changes only the end of the schedule, so a run in progress can adopt
+// it.
 func (p *Plan) Schedule(seed uint64) schedule.Schedule {
 	run := schedule.Schedule{Seed: seed, Load: p.Load}
 	for _, batch := range p.Batches {

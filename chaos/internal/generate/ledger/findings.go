@@ -6,16 +6,16 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Finding is one check with the cases in which it has failed. The first case is its example: the surest one, and of those the one with the
-// most ordinary fault.
+// Finding is one check with its failures. The first failure is the finding's example: the most certain one, and among equals the one
+// with the most ordinary fault.
 type Finding struct {
 	Failures   []TriagedFailure
-	Earliest   TriagedFailure // the earliest one, which may be explained by another
-	FailedRuns int            // in which it has failed
+	Earliest   TriagedFailure // it may be a Duplicate, which Failures omits
+	FailedRuns int            // the number of runs in which the check failed
 }
 
-// Findings returns one for each check with a failure that the team has not accepted, in the order of their first failures. A finding is
-// confirmed if its example counts.
+// Findings returns one finding for each check with a failure that known.yml doesn't accept, in the order of their first failures. A
+// finding is confirmed if its example fails the hunt.
 func (l *Ledger) Findings() (all []Finding) {
 	var checks []string
 	for _, triaged := range l.failures {
@@ -49,7 +49,7 @@ func (l *Ledger) Findings() (all []Finding) {
 	return all
 }
 
-// rank is lower for a better example. It does not depend on the order of the tries.
+// failureRank returns a sort key that is lower for a better example. It doesn't depend on the order of the runs.
 func (l *Ledger) failureRank(triaged TriagedFailure) []int {
 	rank := []int{zeroIf(triaged.FailsHunt()), -int(triaged.State), len(triaged.Run.EntryResults)}
 	if len(triaged.Suspects) > 0 {
@@ -59,7 +59,8 @@ func (l *Ledger) failureRank(triaged TriagedFailure) []int {
 	return rank
 }
 
-// Rarity is lower for a more ordinary entry. `position` is its place in the list.
+// ExampleRank returns a sort key that is lower for a more ordinary entry, which makes a better example. `position` is the entry's
+// index in the list.
 func ExampleRank(firstPass bool, kind TargetKind, position int) []int {
 	return []int{zeroIf(firstPass), int(kind), position}
 }
@@ -71,7 +72,8 @@ func zeroIf(condition bool) int {
 	return 1
 }
 
-// Entries returns those under which the check fails, the most ordinary one first. Before a case is confirmed, they are the suspects.
+// Entries returns the names of the entries under which the check fails, the most ordinary first. They are only suspects until the
+// finding is confirmed.
 func (f Finding) Entries() (names []string) {
 	for _, triaged := range f.StrongestFailures() {
 		names = sets.Union(names, triaged.Suspects)
@@ -79,7 +81,7 @@ func (f Finding) Entries() (names []string) {
 	return names
 }
 
-// HitEntries returns those of the entries under which only the requests that they have hit are wrong.
+// InFlightOnlyEntries returns the entries of the finding under which only in-flight requests went wrong.
 func (f Finding) InFlightOnlyEntries() []string {
 	names := f.Entries()
 	for _, triaged := range f.StrongestFailures() {
@@ -90,7 +92,7 @@ func (f Finding) InFlightOnlyEntries() []string {
 	return names
 }
 
-// Peers returns the example, and the cases that count as much.
+// StrongestFailures returns the example, the failures in the same state, and those that were added without a rerun.
 func (f Finding) StrongestFailures() []TriagedFailure {
 	return sets.Filter(f.Failures, func(triaged TriagedFailure) bool {
 		return triaged.State == f.Failures[0].State || triaged.State == AddedToFinding

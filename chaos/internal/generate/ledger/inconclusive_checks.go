@@ -6,35 +6,27 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Each check has a result for each entry that was tried. It has failed if the Tally blames the entry for it, and is not judged if the Tally
-// has an OpenCheck. Only otherwise can it have held.
+// For an entry that has run, each check has failed, is inconclusive, or has passed. The entry's Tally lists the first two kinds.
 
-// OpenCheck is a check that a try of an entry has not judged.
+// InconclusiveCheck is a check that had no result in a run of an entry.
 type InconclusiveCheck struct {
 	Check string            `json:"check"`
 	Cause InconclusiveCause `json:"cause"`
 	Why   string            `json:"why"`
 }
 
-// Cause is why a check was not judged. The values are those of hunt.json.
+// InconclusiveCause says why a check had no result. The values are stored in hunt.json.
 type InconclusiveCause string
 
 const (
-	NoAnswer InconclusiveCause = "no answer" // its command has failed or hung, although no service has
+	NoAnswer InconclusiveCause = "no answer" // the check's command failed or hung, although the services worked
 	Shadowed InconclusiveCause = "shadowed"  // by the failure of another check
-	Ignored  InconclusiveCause = "ignored"   // it has failed under a fault that can give only a suspicion
+	Ignored  InconclusiveCause = "ignored"   // it failed under a fault that the application need not survive
 )
 
-func (e *entryState) recordInconclusiveChecks(checks []InconclusiveCheck) {
-	for _, check := range checks {
-		isSame := func(other InconclusiveCheck) bool { return other.Check == check.Check && other.Cause == check.Cause }
-		e.everInconclusive = append(slices.DeleteFunc(e.everInconclusive, isSame), check)
-	}
-}
-
-// reviewOpen decides which checks are still open. A later try that passes clears an entry, unless then none would be left to explain why a
-// check gave no answer: an assertion about a race need not fail twice.
+// updateInconclusiveChecks decides which checks are still inconclusive for each entry.
 func (l *Ledger) updateInconclusiveChecks() {
+	// A check's missing answer is explained if it occurred under an entry that has never recovered.
 	explained := map[string]bool{}
 	for _, entry := range l.entries {
 		for _, check := range entry.everInconclusive {
@@ -51,6 +43,8 @@ func (l *Ledger) updateInconclusiveChecks() {
 			case check.Cause == Shadowed:
 				return len(failed) > 0
 			}
+			// A later pass clears the entry only if another entry explains the missing answer: an assertion about a race need not fail
+			// twice.
 			return check.Cause == Ignored || entry.Recovered == 0 || !explained[check.Check]
 		})
 	}

@@ -7,121 +7,126 @@ import (
 	"raftlab/internal/sets"
 )
 
-// Ledger has the entries of a hunt, and all tries. Set its fields before the first call.
+// Ledger holds the entries of a hunt and the results of its runs. Set the exported fields before the first call.
 type Ledger struct {
-	// Known returns the failures that the team has accepted under an entry. It may be nil.
+	// KnownFailures returns the failures that known.yml accepts under an entry. It may be nil.
 	KnownFailures func(entry string) []KnownFailure
-	// Earlier has what the last hunt knew about each entry. It changes only the order.
+	// EarlierResults has the results of earlier hunts, by entry name. They affect only the order of the queue.
 	EarlierResults map[string]EarlierResult
 
 	entries      []*entryState // in the order of the list
 	byName       map[string]*entryState
-	running      []*Plan
-	runsToTriage []*RunResult
-	failures     []TriagedFailure
+	running      []*Plan          // started, and not yet recorded
+	runsToTriage []*RunResult     // the runs with failures, and all reruns
+	failures     []TriagedFailure // of runsToTriage; recomputed after each run
 }
 
-// Acceptance lets one check fail under an entry.
+// KnownFailure allows one check to fail under an entry.
 type KnownFailure struct {
 	Check        string
-	InFlightOnly bool // see Failure.Hit
-	// Common means that the check is about data, and is accepted under all entries. So it does not tell which of them will end a copy.
+	InFlightOnly bool // it accepts only failures with Failure.InFlightOnly
+	// UnderAllEntries means that the check is about data and may fail under any entry, so it doesn't predict which entry ends a run.
 	UnderAllEntries bool
 }
 
-// Past is what an earlier hunt knew about an entry.
+// EarlierResult is what an earlier hunt recorded about an entry.
 type EarlierResult struct {
 	LastRun      time.Time // zero if never
 	Failed       bool
-	FailedChecks []string // that it has failed, as far as they are stored
+	FailedChecks []string // as far as that hunt stored them
 }
 
-// account is an entry with all that the ledger knows about it.
+// entryState is an entry with everything that the ledger knows about it.
 type entryState struct {
 	Entry
 	Tally
-	position         int
-	knownFailures    []KnownFailure      // see Ledger.Known
-	everInconclusive []InconclusiveCheck // in any try
+	position         int                 // in the list
+	knownFailures    []KnownFailure      // from Ledger.KnownFailures
+	everInconclusive []InconclusiveCheck // in any run of the entry
 }
 
-// Tally sums up the tries of an entry.
-type Tally struct {
-	Recovered         int           // with evidence, and all checks have passed
-	TargetIdle        int           // those of them in which the target has shown no sign of work
-	Undeclared        int           // those of them whose run has raised a question
-	FaultUnverified   int           // without evidence
-	FailedOrUnchecked int           // with a failure, or without a verdict
-	LongestRecovery   time.Duration // the longest recovery that the lab has observed
+// hasRunEndingKnownFailure reports whether known.yml expects this particular entry to cause a failure that ends its run.
+func (e *entryState) hasRunEndingKnownFailure() bool {
+	return slices.ContainsFunc(e.knownFailures, func(known KnownFailure) bool { return !known.InFlightOnly && !known.UnderAllEntries })
+}
 
-	// The checks for whose failure it is blamed, by the standing of that failure.
+func (e *entryState) recordInconclusiveChecks(checks []InconclusiveCheck) {
+	for _, check := range checks {
+		isSame := func(other InconclusiveCheck) bool { return other.Check == check.Check && other.Cause == check.Cause }
+		e.everInconclusive = append(slices.DeleteFunc(e.everInconclusive, isSame), check)
+	}
+}
+
+// Tally sums up the runs of one entry. Each int field counts runs.
+type Tally struct {
+	Recovered         int // the fault was verified, and all checks passed
+	TargetIdle        int // the part of Recovered in which the target showed no activity, so that passing proves little
+	Undeclared        int // the part of Recovered with an exit or reply that the project has not declared as expected
+	FaultUnverified   int // there was no evidence that the fault took effect
+	FailedOrUnchecked int // a check failed, or had no result
+	LongestRecovery   time.Duration
+
+	// The checks whose failures have this entry as a suspect: the confirmed, the unconfirmed, and the accepted ones.
 	FailedChecks, SuspectedChecks, KnownChecks []string
 
 	InconclusiveChecks []InconclusiveCheck
 }
 
-// Try is what one copy has shown.
-type RunResult struct {
-	*Plan
-	// Results has one for each entry that the copy has begun, in their order.
-	EntryResults []EntryResult
-	Failures     []Failure
-	Complete     bool          // the copy has had its last watch, and each check has a result
-	Duration     time.Duration // since the beginning of its schedule
-}
-
-// Result is what one try has shown about one entry.
+// EntryResult is what one run has shown about one entry.
 type EntryResult struct {
 	Outcome               Outcome
-	RecoveryTime          time.Duration // of the recovery
-	ObservedAfterHeal     time.Duration // from its heal to the end of the copy
-	HasUndeclaredBehavior bool          // its run has had an undeclared exit or reply, which any of the run's entries may have caused
+	RecoveryTime          time.Duration
+	ObservedAfterHeal     time.Duration // from the heal of its fault to the end of the run
+	HasUndeclaredBehavior bool          // the run had an undeclared exit or reply, which any of its entries may have caused
 	InconclusiveChecks    []InconclusiveCheck
 }
 
-// Outcome is the kind of a Result.
+// Outcome says how an entry fared in one run.
 type Outcome int
 
 const (
-	Aborted           Outcome = iota // the copy has ended before a late failure would have shown; this try does not count
-	FaultUnverified                  // the fault has no evidence
+	Aborted           Outcome = iota // the run ended before a late failure would have shown, so it doesn't count
+	FaultUnverified                  // there is no evidence that the fault took effect
 	FailedOrUnchecked                // a check has failed, or has no result
-	TargetIdle                       // no check has failed, but the target shows no sign of work
-	Recovered
-	FailureTolerated // a check has failed, but the entry can give only a suspicion, which a further try would repeat
+	TargetIdle                       // no check has failed, but the target shows no activity
+	Recovered                        // the fault was verified, and all checks passed
+	FailureTolerated                 // a check failed, but the application need not survive this fault
 )
 
-// Failure is a check that has failed in a try. Only with Hit can a try have several of one check.
+// Failure is a check that failed in a run. A run has several failures of one check only if the additional ones are InFlightOnly.
 type Failure struct {
 	Check           string
-	Suspects        []string // the entries that may have caused it, the likeliest first; none if no fault had begun
-	SafetyViolation bool     // by the record of the run, as wrong data is
-	NeedsRerun      bool     // the machine may be to blame, or the control has not become as old
-	Overloaded      bool     // the lab has measured an overload in its run
+	Suspects        []string // the names of the entries that may have caused it, the likeliest first; empty if no fault had started
+	SafetyViolation bool     // the run recorded wrong data, which is proof by itself
+	// NeedsRerun means that this run can't confirm the failure: the check was inconclusive, the machine may be to blame, or the
+	// fault-free control run is still too short for a comparison.
+	NeedsRerun bool
+	Overloaded bool // the machine was overloaded during the run
 
-	// Hit means that only requests which the blamed entries have hit are wrong. The copy has gone on.
+	// InFlightOnly means that only requests in flight during the suspects' faults went wrong. Later ones worked, so the run went on.
 	InFlightOnly bool
-	// Prompt means that it has shown in the wait that followed the blamed entries, and that the machine gives it no excuse.
+	// Immediate means that the check failed in the recovery wait right after the suspects, and that the machine is not to blame.
 	Immediate bool
 }
 
-// isLike reports whether both may be the same bug. The loss of some requests is no proof of a worker that stops, nor the other way round.
+// isSimilar reports whether two failures may be the same bug. Losing in-flight requests is a different bug from a worker that stays
+// down, even if both fail the same check.
 func (f Failure) isSimilar(other Failure) bool {
 	return f.Check == other.Check && f.InFlightOnly == other.InFlightOnly
 }
 
-// Status is what a hunt has shown about an entry. The values are those of hunt.json.
+// Status is what a hunt has shown about an entry. The values are stored in hunt.json.
 type Status string
 
 const (
-	Pending     Status = "untried"
-	NoResult    Status = "no result"   // none of its tries had evidence and a verdict
-	NotReached  Status = "not reached" // in place of these two, for a scenario whose situation did not arise
-	NotObserved Status = "not observed"
-	Undeclared  Status = "undeclared" // in place of Passed, if a try has raised a question
+	Pending     Status = "untried"      // it still needs a run
+	NoResult    Status = "no result"    // given up: no run had both a verified fault and a verdict
+	NotReached  Status = "not reached"  // replaces Pending and NoResult for a scenario whose situation did not arise
+	NotObserved Status = "not observed" // it passed only while its target was idle
+	Undeclared  Status = "undeclared"   // it passed, but a run had an undeclared exit or reply
 	Passed      Status = "passed"
-	Known       Status = "known" // it has failed only checks that the team has accepted
-	Suspected   Status = "suspected"
+	Known       Status = "known"     // it has failed only checks that the team has accepted
+	Suspected   Status = "suspected" // it is a suspect of an unconfirmed failure
 	Failed      Status = "failed"
 )
 
@@ -136,13 +141,13 @@ func (s Status) Word() string {
 	return string(s)
 }
 
-// An entry gets so many tries without evidence, and so many without any result.
+// The hunt gives up on an entry after this many runs with an unverified fault, or this many inconclusive runs of any kind.
 const (
 	unverifiedRunsMax   = 2
 	inconclusiveRunsMax = 3
 )
 
-// Status decides what an entry has shown.
+// Status derives an entry's status from its tally. A failure outweighs any number of passes.
 func (t Tally) Status() Status {
 	switch {
 	case len(t.FailedChecks) > 0:
@@ -153,7 +158,7 @@ func (t Tally) Status() Status {
 		return Known
 	case t.Undeclared > 0:
 		return Undeclared
-	case t.Recovered > t.TargetIdle:
+	case t.Recovered > t.TargetIdle: // at least one pass had an active target
 		return Passed
 	case t.Recovered > 0:
 		return NotObserved
@@ -163,7 +168,7 @@ func (t Tally) Status() Status {
 	return Pending
 }
 
-// List adds the entries that the ledger lacks.
+// AddEntries appends entries to the list. It skips those whose name is already there.
 func (l *Ledger) AddEntries(entries ...Entry) {
 	if l.byName == nil {
 		l.byName = map[string]*entryState{}
@@ -191,24 +196,26 @@ func (l *Ledger) All(yield func(Entry, Tally) bool) {
 	}
 }
 
-// Status returns that of an entry of the ledger.
+// Status returns the status of an entry, which must be in the ledger.
 func (l *Ledger) Status(entry string) Status { return l.byName[entry].Status() }
 
-// Accepts reports whether the team has accepted a failure under each entry that it blames.
+// IsKnownFailure reports whether known.yml accepts a failure under every one of its suspects.
 func (l *Ledger) IsKnownFailure(failure Failure) bool {
+	// A known failure that is limited to in-flight requests doesn't cover a lasting failure of the same check.
 	covers := func(known KnownFailure) bool {
 		return known.Check == failure.Check && (failure.InFlightOnly || !known.InFlightOnly)
 	}
 	isUnknownUnder := func(entry string) bool { return !slices.ContainsFunc(l.byName[entry].knownFailures, covers) }
+	// A failure without faults is never accepted.
 	return len(failure.Suspects) > 0 && !slices.ContainsFunc(failure.Suspects, isUnknownUnder)
 }
 
-// HasSeen reports whether a copy has had a failure like this one, which the hunt still pursues or has confirmed.
+// HasSimilarFailure reports whether a run has had a similar failure that is confirmed or still under examination.
 func (l *Ledger) HasSimilarFailure(failure Failure) bool {
 	return slices.ContainsFunc(l.failures, func(triaged TriagedFailure) bool { return triaged.isSimilar(failure) && triaged.State >= Unconfirmed })
 }
 
-// Add takes in a copy that has ended. Its entries without a result wait for another copy.
+// RecordRun adds the result of a finished run, and triages all failures again. Entries that are still Pending return to the queue.
 func (l *Ledger) RecordRun(run *RunResult) {
 	l.running = sets.Without(l.running, run.Plan)
 	if len(run.Failures) > 0 || run.IsRerun() {
@@ -231,7 +238,7 @@ func (t *Tally) addResult(result EntryResult) {
 	case FailedOrUnchecked:
 		t.FailedOrUnchecked++
 	case FailureTolerated:
-		t.FailedOrUnchecked = inconclusiveRunsMax
+		t.FailedOrUnchecked = inconclusiveRunsMax // give up at once, because another run would show the same
 	case TargetIdle:
 		t.Recovered++
 		t.TargetIdle++
@@ -244,7 +251,7 @@ func (t *Tally) addResult(result EntryResult) {
 	}
 }
 
-// review decides all failures again, because a new try may explain an old one.
+// triageAll triages every failure from scratch, because a new run may explain an old failure.
 func (l *Ledger) triageAll() {
 	l.failures = nil
 	for _, run := range l.runsToTriage {
@@ -257,7 +264,8 @@ func (l *Ledger) triageAll() {
 	l.updateInconclusiveChecks()
 }
 
-// Blame replaces the failures that count against the entries, until the next Add.
+// AttributeFailures recomputes the failed, suspected and known checks of each entry from these failures. The next RecordRun overwrites
+// the result.
 func (l *Ledger) AttributeFailures(failures []TriagedFailure) {
 	for _, entry := range l.entries {
 		entry.FailedChecks = nil
@@ -271,6 +279,7 @@ func (l *Ledger) AttributeFailures(failures []TriagedFailure) {
 	}
 }
 
+// addFailure counts a failure against one of its suspects. A Duplicate or a failure that is BlamedOnOverload counts against no entry.
 func (t *Tally) addFailure(triaged TriagedFailure) {
 	check := []string{triaged.Check}
 	switch triaged.State {

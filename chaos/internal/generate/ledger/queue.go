@@ -11,34 +11,30 @@ import (
 
 // This file decides which entry comes next.
 
-// Urgency orders the entries that wait. A lower one comes first.
+// Priority orders the queue. A lower value runs first.
 type Priority int
 
 const (
 	priorityQuickWin Priority = iota
 	priorityFirstPass
-	priorityKnownInFirstPass
-	priorityFailedBefore
-	priorityNew
-	priorityOrdinary // the longest wait first
-	priorityRetry    // it has had a try without a result
-	priorityKnownFailure
+	priorityKnownInFirstPass // in the first pass, and expected to end its run
+	priorityFailedBefore     // in an earlier hunt
+	priorityNew              // no earlier hunt had it on its list
+	priorityOrdinary         // the least recently run first
+	priorityRetry            // it has had an inconclusive run
+	priorityKnownFailure     // expected to end its run
 	priorityRedundant
 )
 
-// These limit how far a hunt goes.
+// These arguments of Queue limit how far a hunt goes. Each is the last priority that is included.
 const (
 	ThroughFirstPass = priorityFailedBefore
 	ThroughList      = priorityKnownFailure
 	ThroughAll       = priorityRedundant
 )
 
-// mayEndCopy reports whether a known finding says so of the entry.
-func (e *entryState) hasRunEndingKnownFailure() bool {
-	return slices.ContainsFunc(e.knownFailures, func(known KnownFailure) bool { return !known.InFlightOnly && !known.UnderAllEntries })
-}
-
-// FailedBefore reports whether an earlier hunt has seen an entry fail by more than the damage that the team has accepted since.
+// FailedBefore reports whether the entry failed in an earlier hunt. Failures of in-flight requests that known.yml has accepted since
+// then don't count.
 func (l *Ledger) FailedBefore(entry string) bool {
 	state := l.byName[entry]
 	earlier := l.EarlierResults[entry]
@@ -46,7 +42,8 @@ func (l *Ledger) FailedBefore(entry string) bool {
 		return !l.IsKnownFailure(Failure{Check: check, InFlightOnly: true, Suspects: []string{entry}})
 	}
 
-	isAcceptedSince := len(earlier.FailedChecks) > 0 && !slices.ContainsFunc(earlier.FailedChecks, isUnknown) && !state.hasRunEndingKnownFailure()
+	isAcceptedSince := len(earlier.FailedChecks) > 0 && !slices.ContainsFunc(earlier.FailedChecks, isUnknown) &&
+		!state.hasRunEndingKnownFailure()
 	return earlier.Failed && !isAcceptedSince
 }
 
@@ -75,26 +72,26 @@ func (l *Ledger) priority(entry *entryState) Priority {
 	return priorityOrdinary
 }
 
-// Waiting is an entry that waits for a copy.
+// QueuedEntry is an entry that waits for a run.
 type QueuedEntry struct {
 	Entry
 	Priority    Priority
-	lastRunUnix int64 // by an earlier hunt, in Unix time
+	lastRunUnix int64 // when an earlier hunt last ran it
 }
 
 func compareQueued(a, b QueuedEntry) int {
 	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.lastRunUnix, b.lastRunUnix))
 }
 
-// The lanes of the entries that name none. A copy with the first pass gets nothing else: a later kill would repair a service that fails
-// late. And a known failure would take the blame for the late failure of an earlier entry.
+// The run groups that the ledger assigns. The first pass has runs of its own, because a later kill would repair a service that fails
+// late. So do known failures, which would otherwise take the blame for the late failure of an earlier entry.
 const (
 	FirstPassGroup    = "first"
 	KnownFailureGroup = "known"
 	mainGroup         = "main"
 )
 
-// Queue returns the entries that wait, the most urgent one first, each in the form of its next try.
+// Queue returns the pending entries up to a priority that no running plan contains, the most urgent first.
 func (l *Ledger) Queue(through Priority) (queue []QueuedEntry) {
 	isRunning := map[string]bool{}
 	for _, plan := range l.running {
@@ -104,7 +101,8 @@ func (l *Ledger) Queue(through Priority) (queue []QueuedEntry) {
 	}
 
 	for _, entry := range l.entries {
-		isWanted := l.priority(entry) <= through || entry.Phase == QuickWinPhase // an earlier hunt may put it off, but not out
+		// An earlier hunt may lower the priority of a quick win, but never excludes it.
+		isWanted := l.priority(entry) <= through || entry.Phase == QuickWinPhase
 		if entry.Status() == Pending && !isRunning[entry.Name()] && isWanted {
 			queue = append(queue, l.queuedEntry(entry))
 		}
@@ -113,6 +111,7 @@ func (l *Ledger) Queue(through Priority) (queue []QueuedEntry) {
 	return queue
 }
 
+// queuedEntry adapts an entry to its next run.
 func (l *Ledger) queuedEntry(entry *entryState) QueuedEntry {
 	queued := QueuedEntry{Entry: entry.Entry, Priority: l.priority(entry)}
 	if queued.Priority > ThroughFirstPass {
@@ -128,10 +127,13 @@ func (l *Ledger) queuedEntry(entry *entryState) QueuedEntry {
 		queued.RunGroup = cmp.Or(queued.RunGroup, FirstPassGroup)
 	}
 
-	needsOwnBatch := entry.FaultUnverified+entry.FailedOrUnchecked > 0 || entry.hasRunEndingKnownFailure() || queued.Priority == priorityFailedBefore
+	// An entry that is likely to fail runs alone in its batch, so that it is the only suspect.
+	needsOwnBatch := entry.FaultUnverified+entry.FailedOrUnchecked > 0 || entry.hasRunEndingKnownFailure() ||
+		queued.Priority == priorityFailedBefore
 	if needsOwnBatch {
 		queued.BatchKey = ""
 	}
+	// The fault may have been too short to meet any traffic.
 	if entry.FaultUnverified > 0 && entry.RetryFaultDuration > 0 {
 		queued.Events = slices.Clone(queued.Events)
 		queued.Events[0].For = entry.RetryFaultDuration
@@ -140,7 +142,7 @@ func (l *Ledger) queuedEntry(entry *entryState) QueuedEntry {
 	return queued
 }
 
-// Lanes returns those of the entries, in their order.
+// RunGroups returns the distinct run groups of a queue, in order.
 func RunGroups(queue []QueuedEntry) (groups []string) {
 	for _, queued := range queue {
 		groups = sets.With(groups, queued.RunGroup)
@@ -148,34 +150,36 @@ func RunGroups(queue []QueuedEntry) (groups []string) {
 	return groups
 }
 
-// InLane returns the entries of one lane.
+// InRunGroup returns the entries of one run group.
 func InRunGroup(queue []QueuedEntry, group string) []QueuedEntry {
 	return sets.Filter(queue, func(queued QueuedEntry) bool { return queued.RunGroup == group })
 }
 
-// Copies returns the number of copies that take their rounds from a lane.
+// RunsInGroup returns the number of running plans that still take batches from a run group.
 func (l *Ledger) RunsInGroup(group string) int {
 	return len(sets.Filter(l.running, func(plan *Plan) bool { return plan.RunGroup == group }))
 }
 
-// Begin returns the plan of a fresh copy, with the first round of a queue that has only one lane.
+// StartRun returns the plan of a new run and marks it as running. The plan has the first batch of the queue, whose entries must all be
+// in one run group.
 func (l *Ledger) StartRun(queue []QueuedEntry) *Plan {
 	plan := &Plan{Batches: []FaultBatch{firstBatch(queue)}, Load: queue[0].Load, RunGroup: queue[0].RunGroup}
 	l.running = append(l.running, plan)
 	return plan
 }
 
-// roundsMax limits the life of a copy, because a failure may have to be tried again with all rounds before it.
+// batchesPerRunMax limits the length of a run, because reproducing a failure may take all the batches before it.
 const batchesPerRunMax = 32
 
-// Extend adds the next round of its lane to the plan of a copy, and reports whether there is one. A copy also ends to make room for more
-// urgent entries that no copy takes.
+// ExtendRun appends the next batch of the plan's run group, and reports whether it did. If not, the plan is final.
 func (l *Ledger) ExtendRun(plan *Plan, queue []QueuedEntry) bool {
 	ownGroup := InRunGroup(queue, plan.RunGroup)
 	isStarved := func(queued QueuedEntry) bool {
 		return compareQueued(queued, ownGroup[0]) < 0 && l.RunsInGroup(queued.RunGroup) == 0
 	}
-	if len(ownGroup) == 0 || len(plan.Batches) == batchesPerRunMax || ownGroup[0].Priority != priorityRetry && slices.ContainsFunc(queue, isStarved) {
+	// A run ends to free its slot for more urgent entries whose group has no run, unless its next entry is a retry.
+	mustYield := len(ownGroup) > 0 && ownGroup[0].Priority != priorityRetry && slices.ContainsFunc(queue, isStarved)
+	if len(ownGroup) == 0 || len(plan.Batches) == batchesPerRunMax || mustYield {
 		plan.RunGroup = ""
 		return false
 	}
@@ -184,9 +188,10 @@ func (l *Ledger) ExtendRun(plan *Plan, queue []QueuedEntry) bool {
 	return true
 }
 
-// batchTime keeps slow trials from waiting in one copy while another has nothing to do.
+// batchDurationMax keeps slow entries from piling up in one run while another run has nothing to do.
 const batchDurationMax = 100 * time.Second
 
+// firstBatch returns the head of the queue, with the later entries that can share its batch.
 func firstBatch(queue []QueuedEntry) FaultBatch {
 	head := queue[0]
 	batch := FaultBatch{head.Entry}

@@ -13,22 +13,22 @@ import (
 	"raftlab/harness"
 )
 
-// controlCopy is the copy without faults that serves the whole hunt of an application. In real time it runs beside the others from the start,
-// so it is older than any copy that confirms a failure. In virtual time its age costs only CPU time, so it starts when a copy needs it.
+// controlRun is the fault-free run that all failing runs are compared with. In real time it runs beside the others from the start, so
+// it is older than any run that confirms a failure. In virtual time its age costs only CPU time, so it starts when a run needs it.
 type controlRun struct {
-	baseline              *application.Baseline // with all that it has shown
+	baseline              *application.Baseline // everything that it has shown to be normal
 	reachedAge, wantedAge application.Age
 
 	isRunning  bool
-	failures   int           // number of controls that have ended by themselves
-	changed    chan struct{} // is closed and replaced after each report, and at its end
+	failures   int           // how many control runs have ended without being told to
+	changed    chan struct{} // closed and replaced after each report, and when the control run ends
 	goroutines sync.WaitGroup
 }
 
 const (
-	// controlStep is the time between two reports of a control in real time. It doubles once the control is older than fresh copies get.
+	// controlReportInterval is the time between two reports in real time. It grows to twice that as the control run gets older.
 	controlReportInterval = 20 * time.Second
-	// controlsMax limits the controls that fail.
+	// controlFailuresMax is the number of failed control runs after which no more are started.
 	controlFailuresMax = 3
 )
 
@@ -39,15 +39,18 @@ func (c *controlRun) notify() {
 
 func (c *controlRun) isTooYoung() bool { return !c.reachedAge.Covers(c.wantedAge) }
 
+// needsControlRun reports whether a control run should be executing now. OneCopy means that the application can't run twice at once on
+// this machine.
 func (h *appHunt) needsControlRun() bool {
 	runsContinuously := !h.Space.Virtual && !h.OneCopy
 	return h.control.failures < controlFailuresMax && (runsContinuously || h.control.isTooYoung())
 }
 
-// awaitControl reports whether the control has reached an age without a failure. It releases the lock while it waits.
+// awaitControl waits until the control run has reached an age, and reports whether it did so without failing. It releases the lock
+// while it waits.
 func (h *appHunt) awaitControl(ctx context.Context, age application.Age) bool {
 	control := &h.control
-	if h.Space.Virtual && !control.reachedAge.Covers(age) { // with a margin, so that it serves the next failures too
+	if h.Space.Virtual && !control.reachedAge.Covers(age) { // overshoot, so that it serves the next failures too
 		control.wantedAge = application.Age{Lived: 2 * age.Lived, Loaded: 2 * age.Loaded, Requests: age.Requests * 3 / 2}.Max(control.wantedAge)
 	}
 	control.wantedAge = control.wantedAge.Max(age)
@@ -60,14 +63,14 @@ func (h *appHunt) awaitControl(ctx context.Context, age application.Age) bool {
 		<-changed
 		h.Lock()
 
-		if control.failures == failures { // it may have been on its way out when this wish came
+		if control.failures == failures { // it may have been shutting down when wantedAge rose
 			h.startControl(ctx)
 		}
 	}
 	return control.reachedAge.Covers(age)
 }
 
-// startControl starts one if it is wanted. The caller holds the lock.
+// startControl starts a control run if one is needed and none is executing. The caller holds the lock.
 func (h *appHunt) startControl(ctx context.Context) {
 	if ctx.Err() == nil && !h.control.isRunning && h.needsControlRun() {
 		h.control.isRunning = true
@@ -75,6 +78,7 @@ func (h *appHunt) startControl(ctx context.Context) {
 	}
 }
 
+// runControl executes one control run to its end, and records it.
 func (h *appHunt) runControl(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -95,6 +99,7 @@ func (h *appHunt) runControl(ctx context.Context) {
 	h.Lock()
 	defer h.Unlock()
 	h.recordRun(&activeRun{plan: plan, controlIsOldEnough: true}, outcome)
+	// Nobody stopped the run, so it has failed.
 	if ctx.Err() == nil {
 		h.control.failures++
 		h.control.wantedAge = application.Age{}
@@ -103,6 +108,7 @@ func (h *appHunt) runControl(ctx context.Context) {
 	h.control.notify()
 }
 
+// answerControlReport saves the baseline that the control run reports, and tells it which age to reach next. An empty order ends it.
 func (h *appHunt) answerControlReport(report application.Report) application.Order {
 	h.Lock()
 	defer h.Unlock()
@@ -126,7 +132,7 @@ func (h *appHunt) answerControlReport(report application.Report) application.Ord
 	return application.Order{}
 }
 
-// shareBaseline writes the file with which all further copies begin.
+// saveBaseline writes the baseline file that all later runs start from.
 func (h *appHunt) saveBaseline(baseline *application.Baseline) error {
 	if baseline == nil {
 		return nil

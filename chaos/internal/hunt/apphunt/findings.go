@@ -20,19 +20,22 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file makes the findings of an application's summary from those of its ledger, and keeps the runs that they name.
+// This file converts the ledger's findings into the summary's findings, and keeps the run directories that they refer to.
 
 var summaryStates = map[ledger.TriageState]summary.Standing{
-	ledger.Confirmed: summary.Confirmed, ledger.Unconfirmed: summary.Unconfirmed, ledger.NotReproduced: summary.Unrepeated, ledger.BlamedOnOverload: summary.Dismissed,
+	ledger.Confirmed:        summary.Confirmed,
+	ledger.Unconfirmed:      summary.Unconfirmed,
+	ledger.NotReproduced:    summary.Unrepeated,
+	ledger.BlamedOnOverload: summary.Dismissed,
 }
 
 // failedRun is a run with a failure that no known finding accepts.
 type failedRun struct {
 	*hunt.Outcome
-	descriptions map[string]summary.Finding // what it says about each failure, by keyOf
+	descriptions map[string]summary.Finding // of each failure, by failureKey
 }
 
-// noteFailures keeps a run if it has a new failure, and tells the user the first ones of each check.
+// recordFailures keeps a run if it has a failure that is not known, and prints the first failures of each check.
 func (h *appHunt) recordFailures(result *ledger.RunResult, outcome *hunt.Outcome) {
 	if len(result.Failures) == 0 {
 		return
@@ -43,7 +46,7 @@ func (h *appHunt) recordFailures(result *ledger.RunResult, outcome *hunt.Outcome
 		outcome.Symptoms = append(outcome.Symptoms, failure.Symptom{Check: check, Title: outcome.Application.Title(check.Name), Reason: check.Reason})
 	}
 
-	// The schedule has grown since the start of the copy, which may not have reached its end.
+	// Save the schedule as it was executed: it has grown since the run started, and the run may not have reached its end.
 	outcome.Run = application.Begun(result.Schedule(h.Seed), outcome.Faults)
 	if len(result.EntryResults) == 0 {
 		outcome.Run = (&ledger.Plan{Load: result.Load, FinalWait: result.Duration}).Schedule(h.Seed)
@@ -75,7 +78,7 @@ func (h *appHunt) recordFailures(result *ledger.RunResult, outcome *hunt.Outcome
 	}
 }
 
-// describe returns what one run says about a failure.
+// describeFailure describes a failure from the evidence of one run.
 func (h *appHunt) describeFailure(failed ledger.Failure, result *ledger.RunResult, outcome *hunt.Outcome) summary.Finding {
 	checks := []string{failed.Check}
 	finding := summary.Finding{
@@ -87,15 +90,16 @@ func (h *appHunt) describeFailure(failed ledger.Failure, result *ledger.RunResul
 	}
 	finding.OfApplication = summary.OfApplication{
 		Struck: outcome.Application.Struck(checks, outcome.Faults), Faultless: len(failed.Suspects) == 0, Step: failureDiagram(outcome, failed.Check),
-		Follows: outcome.Application.Follows(failed.Check), Fix: outcome.Application.FixFor(failed.Check, outcome.Application.Blamed(outcome.Faults)[failed.Check]),
+		Follows: outcome.Application.Follows(failed.Check),
+		Fix:     outcome.Application.FixFor(failed.Check, outcome.Application.Blamed(outcome.Faults)[failed.Check]),
 	}
-	if application.IsWorkCheck(failed.Check) && finding.Step == nil && !h.Space.Virtual { // that run would not list the usual writes by itself
+	if application.IsWorkCheck(failed.Check) && finding.Step == nil && !h.Space.Virtual { // a replay can't learn the usual writes by itself
 		finding.Repeat += " --baseline " + humanize.Quoted(filepath.Join(h.Dir, application.BaselineFile))
 	}
 
 	symptoms := outcome.Symptoms.Only(checks)
 	finding.Reason = symptoms[0].Reason
-	if finding.Step != nil { // the title has it
+	if finding.Step != nil { // the title already states the condition
 		finding.Reason = strings.TrimPrefix(finding.Reason, humanize.Printable("if "+finding.Step.Condition+": "))
 	}
 
@@ -106,7 +110,7 @@ func (h *appHunt) describeFailure(failed ledger.Failure, result *ledger.RunResul
 	}
 	hunt.Narrate(&finding, symptoms)
 
-	// The reason and the diagram of a run are about one failure of each check.
+	// The run's own reason and diagram cover only one failure per check. Any other in-flight failure needs its own.
 	started := startedEntries(result.Plan, outcome.Faults)
 	for n, damage := range outcome.Application.DamageOf(failed.Check) {
 		isDescribedAlready := n == 0 && outcome.Application.ScopeOf(failed.Check) == application.HitRequests
@@ -119,6 +123,7 @@ func (h *appHunt) describeFailure(failed ledger.Failure, result *ledger.RunResul
 	return finding
 }
 
+// updateFindings rebuilds the summary's findings, and the list of symptoms that still await a comparison with the control run.
 func (h *appHunt) updateFindings() {
 	h.Summary.Findings = nil
 	h.table.OpenSigns = nil
@@ -142,6 +147,7 @@ func (h *appHunt) exampleRun(found ledger.Finding) *failedRun {
 	return h.failedRuns[found.Failures[0].Run]
 }
 
+// summaryFinding describes a finding by its example, and adds what its other failures show.
 func (h *appHunt) summaryFinding(found ledger.Finding) *summary.Finding {
 	example := found.Failures[0]
 	descriptionOf := func(triaged ledger.TriagedFailure) summary.Finding {
@@ -170,6 +176,7 @@ func (h *appHunt) summaryFinding(found ledger.Finding) *summary.Finding {
 	finding.CPU = first.CPU
 	finding.FirstDir = first.Dir
 
+	// Mention another run only if it adds a symptom, or the first diagram.
 	for _, triaged := range found.StrongestFailures()[1:] {
 		other := descriptionOf(triaged)
 		hasNewSymptom := len(sets.Except(other.Troubles, finding.Troubles)) > 0
@@ -182,7 +189,8 @@ func (h *appHunt) summaryFinding(found ledger.Finding) *summary.Finding {
 	return &finding
 }
 
-// tryInContainers repeats a failure that needs no fault, because virtual time may be its cause. No copy runs now.
+// replayInContainers replays a fault-free failure from virtual time in containers, because the simulation may be its cause. No run is
+// active now.
 func (h *appHunt) replayInContainers(ctx context.Context) {
 	i := slices.IndexFunc(h.Summary.Findings, (*summary.Finding).AwaitsContainers)
 	if i < 0 {
@@ -201,7 +209,7 @@ func (h *appHunt) replayInContainers(ctx context.Context) {
 	}
 }
 
-// releaseUnnamed removes the failed runs that the summary does not name. A plain bug fails dozens of entries.
+// removeUnreferencedRuns removes the failed runs that the summary doesn't refer to. One plain bug can fail dozens of entries.
 func (h *appHunt) removeUnreferencedRuns() {
 	named := map[string]bool{}
 	for _, dir := range h.Summary.RunDirs() {

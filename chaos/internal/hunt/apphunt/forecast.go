@@ -15,32 +15,34 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file says how long the list of an application takes. Each entry has an estimate on the clock of a copy, and the first run shows
-// what that time costs. The first forecast assumes that nothing fails; later ones follow the measured pace.
+// This file estimates how long a hunt takes. Each entry has an estimated duration on the run's own clock, and the first run shows what
+// that time costs. The first forecast assumes that nothing fails; later ones are scaled by the measured slowdown.
 
-// costs is what a hunt knows about the price of a copy.
+// costModel has what a hunt knows about the cost of one run.
 type costModel struct {
-	startup, teardown time.Duration // on its clock: until the first fault, and from the last heal to its removal
-	virtual           bool
-	coresPerRun       float64 // that it keeps busy; zero if nothing has measured them
+	// On the run's own clock: the time until the first fault, and from the last heal until the application is removed.
+	startup, teardown time.Duration
+	virtual           bool    // runs are simulated in virtual time, so they cost CPU time but never wait
+	coresPerRun       float64 // CPU seconds per second of the run's clock; zero if not measured
 
-	firstRunEndedAt time.Time     // the end of the first run
-	initialForecast time.Duration // the forecast at that time, for all that the hunt means to try
+	firstRunEndedAt time.Time
+	initialForecast time.Duration // made at that time, for all entries that the hunt intends to run
 }
 
-// guessed holds before the first run.
+// defaultCosts applies until the first run has been measured.
 var defaultCosts = costModel{startup: 20 * time.Second, teardown: 35 * time.Second}
 
 // The first run has no faults. These numbers are fitted to the hunts in harness/gallery at b8737008.
 const (
-	faultCPUFactor     = 1.5 // in virtual time, a second with recoveries and trials costs so many of the first run
-	faultExtraCores    = 0.2 // in containers, restarts, agents and requests add so much to a copy
-	contentionSlowdown = 0.5 // a copy needs so much more time if all cores are busy
+	faultCPUFactor     = 1.5 // in virtual time, a run with faults needs this many times the CPU of the first run
+	faultExtraCores    = 0.2 // in containers, restarts, agents and requests add this many cores to a run
+	contentionSlowdown = 0.5 // a run takes longer by this fraction if all cores are busy
 
-	// burstCPU is the price of the crowds in virtual time. They take almost no time there, but start a program for each of their requests.
+	// burstCPU is the CPU time of the load bursts in virtual time. They are short on the clock, but start a process for each request.
 	burstCPU = time.Minute
 )
 
+// costsFromFirstRun derives the cost model from the first run, which has no faults.
 func (h *appHunt) costsFromFirstRun(firstRun *hunt.Outcome) costModel {
 	const warmUp, removal = 15 * time.Second, 5 * time.Second
 
@@ -48,14 +50,15 @@ func (h *appHunt) costsFromFirstRun(firstRun *hunt.Outcome) costModel {
 	costs.firstRunEndedAt = time.Now()
 	costs.virtual = h.Space.Virtual
 	if baseline := h.list.Known.Baseline; baseline != nil {
-		costs.teardown = h.list.Known.Bound + removal
+		costs.teardown = h.list.Known.Bound + removal // Bound is the time limit for a recovery
 		costs.startup = warmUp
 		for _, usual := range baseline.Replicas {
 			costs.startup = max(costs.startup, warmUp+usual.Start)
-			for _, habit := range usual.Habits { // a copy waits for the first use of each
+			for _, habit := range usual.Habits { // periodic activity; a run waits until it has seen each one
 				costs.startup = max(costs.startup, warmUp+habit.Every)
 			}
 		}
+		// A run also sends each request once before its first fault.
 		for _, request := range baseline.Steps.Requests {
 			costs.startup += request.Took
 		}
@@ -69,7 +72,8 @@ func (h *appHunt) costsFromFirstRun(firstRun *hunt.Outcome) costModel {
 	return costs
 }
 
-// copiesAtOnce returns how many can work at once. Idle cores do not tell: several copies may wait in long faults, and then all recover together.
+// parallelRunsThatFit returns how many runs the cores can sustain. It goes by the cost model, not by idle cores: several runs may wait
+// in long faults, and then all recover together.
 func (h *appHunt) parallelRunsThatFit() int {
 	if h.Room == nil || h.costs.virtual || h.costs.coresPerRun == 0 {
 		return h.Workers
@@ -78,6 +82,7 @@ func (h *appHunt) parallelRunsThatFit() int {
 	return min(h.Workers, max(parallelRunsMin, fitting))
 }
 
+// totalEstimate sums the estimated durations of the entries.
 func totalEstimate(queue []ledger.QueuedEntry) (total time.Duration) {
 	for _, queued := range queue {
 		total += queued.EstimatedDuration
@@ -85,7 +90,7 @@ func totalEstimate(queue []ledger.QueuedEntry) (total time.Duration) {
 	return total
 }
 
-// duration returns the real time of some entries, with at most so many copies at a time. Either their waits or the cores decide it.
+// wallTime estimates the wall-clock time for a queue, with at most parallelRuns runs at a time.
 func (c costModel) wallTime(queue []ledger.QueuedEntry, parallelRuns int) time.Duration {
 	if len(queue) == 0 {
 		return 0
@@ -93,11 +98,13 @@ func (c costModel) wallTime(queue []ledger.QueuedEntry, parallelRuns int) time.D
 	overhead := c.startup + c.teardown
 	cores := runtime.GOMAXPROCS(0)
 	groups := len(ledger.RunGroups(queue))
+	// Each run group needs a run of its own. More runs are useful only while each has at least as much work as overhead.
 	usefulRuns := min(parallelRuns, max(groups, int(totalEstimate(queue)/overhead)))
 	total := totalEstimate(queue) + time.Duration(max(groups, usefulRuns))*overhead
 
-	if c.virtual {
-		active := total - totalEstimate(ledger.InRunGroup(queue, applist.LongFaultGroup))*3/4 // a copy is almost idle during a long fault
+	if c.virtual { // only CPU time counts, and a run uses one core
+		// A run is almost idle during a long fault.
+		active := total - totalEstimate(ledger.InRunGroup(queue, applist.LongFaultGroup))*3/4
 		cpu := time.Duration(c.coresPerRun * float64(active))
 		if slices.Contains(ledger.RunGroups(queue), applist.BurstGroup) {
 			cpu += burstCPU
@@ -105,14 +112,15 @@ func (c costModel) wallTime(queue []ledger.QueuedEntry, parallelRuns int) time.D
 		return cpu / time.Duration(min(usefulRuns, cores))
 	}
 
+	// In real time, the runs share the work, slow each other down, and start one after the other.
 	busy := c.coresPerRun * float64(usefulRuns) / float64(cores)
-	slowdown := 1 + contentionSlowdown*min(busy, 2) // the work of other programs counts for each copy, and would multiply
+	slowdown := 1 + contentionSlowdown*min(busy, 2) // capped, because coresPerRun includes other programs, which don't multiply
 	return time.Duration(slowdown*float64(total)/float64(usefulRuns)) + time.Duration(usefulRuns)*runStartGap
 }
 
-// minutes rounds up.
 func ceilMinutes(d time.Duration) int { return int((d + time.Minute - 1) / time.Minute) }
 
+// formatEstimate rounds a duration for the user: to 5 seconds below 2 minutes, and to minutes from there on.
 func formatEstimate(d time.Duration) string {
 	const step = 5 * time.Second
 	if d < 2*time.Minute {
@@ -121,14 +129,16 @@ func formatEstimate(d time.Duration) string {
 	return fmt.Sprintf("about %.0f min", d.Minutes())
 }
 
+// forecastText describes how long the list and its first pass will take.
 func (c costModel) forecastText(huntLedger *ledger.Ledger, shard summary.Shard, parallelRuns int) string {
 	all := huntLedger.Queue(ledger.ThroughList)
 	listed := sets.Filter(all, func(queued ledger.QueuedEntry) bool { return queued.Phase != ledger.RedundantPhase })
-	firstPass := sets.Filter(all, func(queued ledger.QueuedEntry) bool { return queued.Phase == ledger.FirstPassPhase })
+	firstPass := sets.Filter(all, inFirstPass)
 
 	text := fmt.Sprintf("the whole list has %s and needs %s", humanize.Count(len(listed), "entry"), formatEstimate(c.wallTime(all, parallelRuns)))
 	if len(firstPass) > 0 {
-		text += fmt.Sprintf("; the first pass has %d of them and needs %s", len(firstPass), formatEstimate(c.firstPassWallTime(huntLedger, parallelRuns)))
+		text += fmt.Sprintf("; the first pass has %d of them and needs %s", len(firstPass),
+			formatEstimate(c.firstPassWallTime(huntLedger, parallelRuns)))
 	}
 	if shard.Count > 0 {
 		return "in shard " + shard.String() + ", " + text
@@ -136,15 +146,15 @@ func (c costModel) forecastText(huntLedger *ledger.Ledger, shard summary.Shard, 
 	return text
 }
 
-// firstPass returns the time for what is left of it.
+// firstPassWallTime estimates the wall-clock time for the rest of the first pass.
 func (c costModel) firstPassWallTime(huntLedger *ledger.Ledger, parallelRuns int) time.Duration {
-	if c.virtual { // the other lanes get the further copies: see neediest
+	if c.virtual { // additional runs go to the other run groups: see groupForNextRun
 		parallelRuns = 1
 	}
 	return c.wallTime(huntLedger.Queue(ledger.ThroughFirstPass), parallelRuns)
 }
 
-// forecast returns the lines that follow the first run.
+// forecastLines returns the lines that are printed after the first run.
 func (h *appHunt) forecastLines() []string {
 	lines := []string{h.costs.forecastText(&h.ledger, h.Shard, h.Workers)}
 	if h.costs.firstPassWallTime(&h.ledger, h.Workers) > time.Until(h.Deadline) {
@@ -153,8 +163,7 @@ func (h *appHunt) forecastLines() []string {
 	return lines
 }
 
-// needs returns the flag with which a hunt would finish the first pass, in case this one ends now. Such a hunt must not end at the same
-// place because the estimate is a little too low.
+// flagToFinishFirstPass tells the user which flag would let a hunt finish the first pass, in case this hunt ends now.
 func (h *appHunt) flagToFinishFirstPass() string {
 	switch {
 	case h.CountReached():
@@ -164,11 +173,11 @@ func (h *appHunt) flagToFinishFirstPass() string {
 	}
 	remaining := h.costs.firstPassWallTime(&h.ledger, h.Workers)
 	need := time.Since(h.Began) + max(remaining, h.scaleBySlowdown(remaining))
+	// Add a third, so that the next hunt doesn't end at the same place because the estimate was a little low.
 	return fmt.Sprintf("about --for %dm", ceilMinutes(need*4/3))
 }
 
-// pace returns how much longer than forecast the entries have taken so far. The forecast counts like a quarter of the list that was on
-// time, so that the first starts do not decide it.
+// slowdownSoFar returns the ratio of the elapsed time to the time that was forecast for the entries done so far.
 func (h *appHunt) slowdownSoFar() float64 {
 	var doneWork time.Duration
 	for entry := range h.ledger.All {
@@ -182,16 +191,18 @@ func (h *appHunt) slowdownSoFar() float64 {
 	}
 
 	expectedSeconds := h.costs.initialForecast.Seconds() * doneWork.Seconds() / allWork.Seconds()
+	// Pretend that another quarter of the list ran exactly on time, so that the first few runs don't dominate the ratio.
 	priorSeconds := h.costs.initialForecast.Seconds() / 4
 	return (time.Since(h.costs.firstRunEndedAt).Seconds() + priorSeconds) / (expectedSeconds + priorSeconds)
 }
 
-// paced corrects a forecast by the measured pace.
+// scaleBySlowdown corrects a forecast by the slowdown measured so far.
 func (h *appHunt) scaleBySlowdown(forecast time.Duration) time.Duration {
 	return time.Duration(float64(forecast) * h.slowdownSoFar())
 }
 
-// noteProgress counts an entry from its first recovery or result on, although a failure of its copy may call for another try.
+// markDoneEntries updates doneEntries. An entry is done from its first recovery or result on, even if a later failure of its run sends
+// it back to the queue, so the count never drops.
 func (h *appHunt) markDoneEntries() {
 	recovered := map[string]bool{}
 	for _, run := range h.activeRuns {
@@ -207,10 +218,11 @@ func (h *appHunt) markDoneEntries() {
 	}
 }
 
-// status returns the line of progress.
+// progressLine returns the status line of the console.
 func (h *appHunt) progressLine() string {
 	h.markDoneEntries()
 	remaining := h.scaleBySlowdown(h.costs.wallTime(h.unfinishedEntries(), h.Workers))
+	// Such a hunt continues with random faults after the list, and no hunt outlasts its deadline.
 	if h.Until == huntlist.UntilDeadline || remaining > time.Until(h.Deadline) {
 		remaining = time.Until(h.Deadline)
 	}
@@ -220,7 +232,8 @@ func (h *appHunt) progressLine() string {
 		humanize.Count(findings, "finding"), humanize.Count(len(h.activeRuns), "copy"), formatEstimate(remaining))
 }
 
-// Forecast says how long a list would take in containers, before any run has shown its links, its steps or its speed.
+// Forecast says how long a list would take in containers, before any run has shown the application's connections, request steps or
+// speed.
 func Forecast(list *applist.List, shard summary.Shard, parallelRuns int, timeLimit time.Duration) string {
 	const firstRun = 2 * time.Minute
 

@@ -22,37 +22,38 @@ import (
 	"raftlab/internal/sets"
 )
 
-// listing is the hunt of an application. It gives the plans of a ledger to copies, and the results of these to the ledger. The lock guards
-// its fields.
+// appHunt is the hunt of an application. It executes the ledger's plans as runs, and records their results in the ledger. The lock of
+// hunt.State guards its fields.
 type appHunt struct {
 	*hunt.State
-	list   *applist.List
+	list   *applist.List // the entries of all shards; list.Known is the record of the first run
 	ledger ledger.Ledger
-	table  *apptable.Table
+	table  *apptable.Table // the results by entry, as the summary shows them
 	costs  costModel
 
-	activeRuns          []*activeRun  // without the control
-	runEnded            chan struct{} // has an element when a copy has ended
-	lastScaledAt        time.Time     // of the number of copies, by a start or because of an overload
-	lastNotOverloadedAt time.Time     // when the machine last had no overload, or was relieved of a copy
-	randomPlans         uint64
-	doneEntries         map[string]bool // the entries that the line of progress has counted
+	activeRuns          []*activeRun    // excluding the control run
+	runEnded            chan struct{}   // has an element when a run has ended
+	lastScaledAt        time.Time       // when a run last started, or an overload lowered the limit
+	lastNotOverloadedAt time.Time       // also reset when an overload lowers the limit
+	randomPlans         uint64          // how many have been drawn
+	doneEntries         map[string]bool // those that the progress line has counted
 	endSearch           context.CancelFunc
 	control             controlRun
 
 	failedRuns       map[*ledger.RunResult]*failedRun
-	containerReplay  *summary.Ordinary // of a failure without faults in virtual time
-	loggedOnce       map[string]bool   // the lines that the user gets only once
-	extendedWaitRank map[string][]int  // for each check, the ledger.Rarity of the most ordinary entry that has had an overtime
+	containerReplay  *summary.Ordinary // the result of replaying a fault-free failure from virtual time in containers
+	loggedOnce       map[string]bool   // the lines that eventOnce has printed
+	extendedWaitRank map[string][]int  // for each check, the lowest ledger.ExampleRank of an entry that had an extended wait
 
-	observed             application.Record // of the first run, but a container is observed once any run has seen it work
-	containersWithErrors []string           // the containers that have had errors under load in a later run
-	errorsUnderLoad      []string           // these errors
+	observed             application.Record // the first run's record, updated when a later run sees a container work
+	containersWithErrors []string           // the containers that had errors under load in a later run
+	errorsUnderLoad      []string           // one description for each of these containers
 }
 
-// Run goes through the list, and writes the summary. It returns an error if the search could not begin.
+// Run hunts for bugs in an application, and writes the summary. It returns an error if the search could not begin.
 func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) { return h.Conduct(ctx, runHunt) }
 
+// runHunt executes the first run, which has no faults, derives the list from it, and searches.
 func runHunt(ctx context.Context, state *hunt.State) error {
 	passOnAdvice := func(report application.Report) application.Order {
 		if report.Advice != "" {
@@ -84,7 +85,7 @@ func runHunt(ctx context.Context, state *hunt.State) error {
 	return nil
 }
 
-// endUnseen ends a hunt whose first run has given it no list.
+// endWithoutList ends a hunt whose first run did not yield a list. The summary reports the list that was guessed before that run.
 func endWithoutList(state *hunt.State, firstRun *hunt.Outcome) error {
 	state.Space = &swarm.Space{List: state.Unseen}
 	state.Summary.Describe(state.Space, verdict.Result{Summary: firstRun.Summary})
@@ -92,12 +93,12 @@ func endWithoutList(state *hunt.State, firstRun *hunt.Outcome) error {
 	return err
 }
 
-// newListing takes in the first run.
+// newAppHunt sets up a hunt, and records the first run.
 func newAppHunt(state *hunt.State, firstRun *hunt.Outcome) (*appHunt, error) {
 	h := &appHunt{
 		State: state, list: state.Space.List, table: newTable(state.Space.List, state.NewList()),
-		runEnded: make(chan struct{}, 1), failedRuns: map[*ledger.RunResult]*failedRun{}, loggedOnce: map[string]bool{}, extendedWaitRank: map[string][]int{},
-		doneEntries: map[string]bool{},
+		runEnded: make(chan struct{}, 1), failedRuns: map[*ledger.RunResult]*failedRun{}, loggedOnce: map[string]bool{},
+		extendedWaitRank: map[string][]int{}, doneEntries: map[string]bool{},
 	}
 	h.observed = h.list.Known
 	h.observed.Containers = slices.Clone(h.observed.Containers)
@@ -111,7 +112,7 @@ func newAppHunt(state *hunt.State, firstRun *hunt.Outcome) (*appHunt, error) {
 		h.containerReplay = &summary.Ordinary{}
 	}
 
-	firstRun.Kept = true // its logs show what the baseline takes for usual
+	firstRun.Kept = true // its logs show what the baseline considers normal
 	h.table.FirstRun = firstRun.Dir
 
 	h.addShardEntries(h.list.Entries)
@@ -123,9 +124,10 @@ func newAppHunt(state *hunt.State, firstRun *hunt.Outcome) (*appHunt, error) {
 	return h, h.saveBaseline(h.list.Known.Baseline)
 }
 
-// enlist adds those entries that belong to this shard.
+// addShardEntries adds the entries that belong to this shard to the ledger.
 func (h *appHunt) addShardEntries(entries []ledger.Entry) {
 	h.ledger.AddEntries(sets.Filter(entries, h.Shard.Has)...)
+	// Adding zero makes the summary list a fault kind even if it is never injected.
 	for _, kind := range h.list.Kinds() {
 		h.Summary.Faults[string(kind)] = h.Summary.Faults[string(kind)].Plus(summary.Injections{})
 	}
@@ -148,6 +150,7 @@ func (h *appHunt) printIntroduction() {
 	h.Tell(h.forecastLines()...)
 }
 
+// eventOnce prints a line unless it has printed it before.
 func (h *appHunt) eventOnce(line string) {
 	if !h.loggedOnce[line] {
 		h.loggedOnce[line] = true
@@ -155,7 +158,7 @@ func (h *appHunt) eventOnce(line string) {
 	}
 }
 
-// search starts copies until none runs and none is wanted.
+// search starts runs until none is active and none is needed, and then completes the summary.
 func (h *appHunt) search(huntCtx context.Context) {
 	ctx, end := context.WithCancel(huntCtx)
 	h.endSearch = end
@@ -176,21 +179,23 @@ func (h *appHunt) search(huntCtx context.Context) {
 	h.removeUnreferencedRuns()
 }
 
-// isDecided reports whether the rest of the list would tell the user nothing more.
+// canStopEarly reports whether the rest of the list would tell the user nothing more.
 func (h *appHunt) canStopEarly() bool {
+	// The hunt gives up after too many runs that could not be executed. With UntilFail, the user wants only one finding.
 	return h.Summary.GaveUp || slices.ContainsFunc(h.ledger.Findings(), func(finding ledger.Finding) bool {
 		example := finding.Failures[0]
-		needsNoFault := len(example.Suspects) == 0 // each further copy would fail too
+		needsNoFault := len(example.Suspects) == 0 // every further run would fail too
 		return example.State == ledger.Confirmed && (needsNoFault || h.UntilFail && h.hasBestExample(finding))
 	})
 }
 
-// hasBestEntry reports whether the first pass and the steps before it can say no more about a finding. A kill may break an invariant by
-// luck, and only a step then names the cause. A service that fails at a step may fail after any kill.
+// hasBestExample reports whether a finding already has the kind of entry that explains it best, or no such entry is left to run.
 func (h *appHunt) hasBestExample(finding ledger.Finding) bool {
 	isViolated := func(invariant application.Invariant) bool { return invariant.Name == finding.Failures[0].Check }
+	// For a service that fails, a plain kill from the first pass is the simplest example.
 	bestPhase := ledger.FirstPassPhase
 	if application.IsWorkCheck(finding.Failures[0].Check) || slices.ContainsFunc(h.list.Known.Invariants, isViolated) {
+		// For lost or duplicated work and for invariants, a kill fails only by luck. A fault at a request step names the cause.
 		bestPhase = ledger.QuickWinPhase
 	}
 
@@ -205,7 +210,7 @@ func (h *appHunt) hasBestExample(finding ledger.Finding) bool {
 	return !hasUnfinishedEntry
 }
 
-// add takes in a copy that has ended.
+// recordRun adds a finished run to the ledger and the summary, and saves the summary.
 func (h *appHunt) recordRun(run *activeRun, outcome *hunt.Outcome) {
 	result := h.runResult(run, outcome)
 	h.ledger.RecordRun(result)
@@ -218,6 +223,7 @@ func (h *appHunt) recordRun(run *activeRun, outcome *hunt.Outcome) {
 			outcome.Kept = true
 		}
 
+		// A connection that this run saw for the first time gets entries of its own.
 		links, added := h.list.Learn(outcome.Application.Links)
 		h.addShardEntries(added)
 		for _, link := range links {
@@ -231,11 +237,12 @@ func (h *appHunt) recordRun(run *activeRun, outcome *hunt.Outcome) {
 	h.announceMilestones()
 }
 
-// countRun adds a run to the counts of the summary.
+// countRun adds a run and its faults to the summary's counts. It also tracks runs that could not be executed, because the hunt gives
+// up after several in a row.
 func (h *appHunt) countRun(run *ledger.RunResult, outcome *hunt.Outcome) {
 	h.Summary.DropChecked(outcome.Checks)
 	h.AddSignals(outcome)
-	if outcome.Examines {
+	if outcome.Examines { // a rerun, or the control run
 		h.AddExamining(outcome)
 	} else {
 		h.AddRun(outcome)
@@ -257,18 +264,18 @@ func (h *appHunt) countRun(run *ledger.RunResult, outcome *hunt.Outcome) {
 
 	wasNotAborted := func(result ledger.EntryResult) bool { return result.Outcome != ledger.Aborted }
 	switch {
-	case outcome.Interrupted:
-	case outcome.Obstacle == record.WrongDescription: // only the user can settle it
+	case outcome.Interrupted: // says nothing about whether runs can be executed
+	case outcome.Obstacle == record.WrongDescription: // the project's settings are wrong, and only the user can fix them
 		h.End()
 	case run.Complete || len(run.Failures) > 0 || slices.ContainsFunc(run.EntryResults, wasNotAborted):
-		h.Broken = 0
+		h.Broken = 0 // the run had a result, which ends the streak
 	default:
 		h.eventOnce("a copy is inconclusive: " + humanize.Shorten(cmp.Or(humanize.Error(outcome.Err), outcome.Reason), summary.LineMax))
 		h.NoteBroken()
 	}
 }
 
-// update makes the table and the findings of the summary from the ledger.
+// updateSummary rebuilds the summary's table and findings from the ledger.
 func (h *appHunt) updateSummary() {
 	table := h.table
 	table.Links = h.list.Known.Links
@@ -277,7 +284,7 @@ func (h *appHunt) updateSummary() {
 	h.updateFindings()
 }
 
-// announce tells the findings and the milestones that are new.
+// announceMilestones prints each confirmed finding, the end of the first pass and the end of the list, once each.
 func (h *appHunt) announceMilestones() {
 	for _, finding := range h.Summary.Findings {
 		if finding.Standing == summary.Confirmed {

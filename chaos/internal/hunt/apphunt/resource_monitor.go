@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Gauge measures how much of this machine one copy of an application needs. It looks at the whole machine, because
-// the engine and the lab work for the copy too. Other programs can only make the copy seem larger, unless they free memory meanwhile.
+// ResourceMonitor measures how much of this machine one run needs. It samples the whole machine, because the Docker daemon and the lab
+// work for the run too. Other programs can only make a run seem larger, unless they free memory meanwhile.
 type ResourceMonitor struct {
 	root    fs.FS
 	initial resourceSample
@@ -22,24 +22,24 @@ type ResourceMonitor struct {
 	samples []resourceSample
 }
 
-// reading is the state of the machine. It is zero on a system without /proc.
+// resourceSample is the machine's memory and CPU usage at one moment. It is zero on a system without /proc.
 type resourceSample struct {
-	availableBytes        uint64 // bytes of memory
-	busyTicks, totalTicks uint64 // ticks of all cores since the boot
+	availableBytes        uint64 // of memory
+	busyTicks, totalTicks uint64 // of all cores since boot
 }
 
 const (
 	sampleInterval = 500 * time.Millisecond
-	// readingsMax covers the last minute. The builds and the start are over then, and the copy only runs.
+	// samplesMax covers the last minute of the first run, when its builds and its startup are over.
 	samplesMax = int(time.Minute / sampleInterval)
 
 	runMemoryBytesMin = 256 << 20
-	// A copy mostly waits, but each start and each recovery needs a core for some seconds.
+	// A run mostly waits, but each start and each recovery needs a core for some seconds.
 	runsPerCoreMax = 4
 	usableShare    = 0.75 // of the cores and of the available memory
 )
 
-// StartGauge begins to measure. `root` is the root of the file system.
+// StartResourceMonitor begins to sample. `root` is the root of the file system.
 func StartResourceMonitor(root fs.FS) *ResourceMonitor {
 	m := &ResourceMonitor{root: root, initial: sampleResources(root), ticker: time.NewTicker(sampleInterval), done: make(chan struct{})}
 	m.sampler.Go(func() {
@@ -64,20 +64,20 @@ func (m *ResourceMonitor) Stop() {
 	m.ticker.Stop()
 }
 
-// Copies returns how many copies fit at most, and why no more do. Call it after the first run. `usual` copies fit unless memory is short.
-// More may fit if they wait in real time; Busy then tells when.
+// ParallelRunsMax returns how many runs fit the machine at most, and the reason if memory is the limit. Call it after the first run.
 func (m *ResourceMonitor) ParallelRunsMax(defaultRuns, cores int, inRealTime bool) (runs int, why string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	runs = defaultRuns
-	if m.initial.availableBytes == 0 {
+	if m.initial.availableBytes == 0 { // nothing could be measured
 		return runs, ""
 	}
-	if inRealTime {
+	if inRealTime { // such runs mostly wait, so more may fit; BusyShare tells the scheduler when
 		runs = runsPerCoreMax * cores
 	}
 
+	// A run needs as much memory as the largest drop since the monitor started.
 	needed := uint64(runMemoryBytesMin)
 	for _, sample := range m.samples {
 		needed = max(needed, m.initial.availableBytes-min(sample.availableBytes, m.initial.availableBytes))
@@ -90,7 +90,7 @@ func (m *ResourceMonitor) ParallelRunsMax(defaultRuns, cores int, inRealTime boo
 	return runs, ""
 }
 
-// Busy returns the share of the cores that has been busy in the last span, of at most a minute.
+// BusyShare returns the share of all cores that was busy during the last span, which is at most a minute.
 func (m *ResourceMonitor) BusyShare(span time.Duration) float64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -107,7 +107,7 @@ func (m *ResourceMonitor) BusyShare(span time.Duration) float64 {
 	return float64(to.busyTicks-from.busyTicks) / float64(to.totalTicks-from.totalTicks)
 }
 
-// readMachine reads the files that proc_meminfo(5), proc_stat(5) and Documentation/admin-guide/cgroup-v2.rst of Linux describe.
+// sampleResources reads the files that proc_meminfo(5), proc_stat(5) and Documentation/admin-guide/cgroup-v2.rst of Linux describe.
 func sampleResources(root fs.FS) (sample resourceSample) {
 	if kilobytes := numbersAfter(root, "proc/meminfo", "MemAvailable:"); len(kilobytes) > 0 {
 		sample.availableBytes = kilobytes[0] << 10

@@ -15,19 +15,23 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file turns the record of a copy into a try for the ledger. The faults of a run have the order of the entries of its plan.
+// This file converts the record of a finished run into a ledger.RunResult. A run numbers its faults from 1, in the order of the plan's
+// entries and their events. In the record, a "trouble" is a service or load that did not recover in time, and "damage" is wrong data
+// that affects only in-flight requests.
 
-// begunEntry is an entry with the records of its faults.
+// startedEntry is an entry that a run has started, with the records of its faults.
 type startedEntry struct {
 	ledger.Entry
 	faults           []fault.Record
-	lastFaultOfBatch int // the number of the last fault of its round
+	lastFaultOfBatch int // the number of the last fault in the entry's batch; it also identifies the batch
 }
 
 func (e startedEntry) hasFault(number int) bool {
 	return slices.ContainsFunc(e.faults, func(f fault.Record) bool { return f.Number == number })
 }
 
+// startedEntries matches the recorded faults to the entries of a plan. It stops at the first entry without a recorded fault, because
+// the run ended there.
 func startedEntries(plan *ledger.Plan, faults []fault.Record) (all []startedEntry) {
 	last := 0
 	for _, batch := range plan.Batches {
@@ -49,20 +53,23 @@ func startedEntries(plan *ledger.Plan, faults []fault.Record) (all []startedEntr
 	return all
 }
 
+// runResult converts the outcome of a run.
 func (h *appHunt) runResult(run *activeRun, fullOutcome *hunt.Outcome) *ledger.RunResult {
 	runResult := &ledger.RunResult{Plan: run.plan}
-	if fullOutcome.Application == nil {
+	if fullOutcome.Application == nil { // the run left no record
 		return runResult
 	}
 	started := startedEntries(run.plan, fullOutcome.Faults)
 	runResult.Failures = h.failuresOf(run, started, fullOutcome)
 
+	// A failure of in-flight requests counts only against its suspects. The other entries are assessed as if it had not happened.
 	runEndingFailures := sets.Filter(runResult.Failures, func(failure ledger.Failure) bool { return !failure.InFlightOnly })
 	outcome := withoutInFlightFailures(fullOutcome)
 	appRecord := outcome.Application
 
 	finishedFinalWait := appRecord.Finished() && !wasAborted(outcome)
-	runResult.Complete = finishedFinalWait && len(appRecord.Troubles())+len(runEndingFailures) == 0 && len(started) == len(run.plan.Entries())
+	runResult.Complete = finishedFinalWait && len(appRecord.Troubles())+len(runEndingFailures) == 0 &&
+		len(started) == len(run.plan.Entries())
 	runResult.Duration = appRecord.Ended - outcome.ScheduleFrom
 
 	for _, entry := range started {
@@ -71,12 +78,15 @@ func (h *appHunt) runResult(run *activeRun, fullOutcome *hunt.Outcome) *ledger.R
 		if slices.ContainsFunc(runResult.Failures, suspectsEntry) {
 			result.Outcome = ledger.FailedOrUnchecked
 		}
+		// Checks failed after a second replica was started of a service that may be meant to run alone.
 		if fullOutcome.Application.Excused() && !wasAborted(outcome) {
 			result.Outcome = ledger.FailureTolerated
 		}
 		result.InconclusiveChecks = ignoredChecks(entry, fullOutcome.Application)
 
-		endedRun := slices.ContainsFunc(runEndingFailures, suspectsEntry) || len(runEndingFailures) == 0 && entry.lastFaultOfBatch == started[len(started)-1].lastFaultOfBatch
+		// Checks without a result at the end belong to the entries that ended the run: the suspects, or else the last batch.
+		isInLastBatch := entry.lastFaultOfBatch == started[len(started)-1].lastFaultOfBatch
+		endedRun := slices.ContainsFunc(runEndingFailures, suspectsEntry) || len(runEndingFailures) == 0 && isInLastBatch
 		if endedRun && !wasAborted(outcome) {
 			result.InconclusiveChecks = append(result.InconclusiveChecks, inconclusiveChecks(outcome)...)
 		}
@@ -85,45 +95,51 @@ func (h *appHunt) runResult(run *activeRun, fullOutcome *hunt.Outcome) *ledger.R
 	return runResult
 }
 
-// wasCutShort reports whether the hunt, the machine or a blocked connection has ended a copy.
+// wasAborted reports whether something other than the application ended a run: the hunt, the machine, or a blocked connection.
 func wasAborted(outcome *hunt.Outcome) bool {
 	return outcome.Interrupted || outcome.Verdict == verdict.Environment || outcome.Obstacle == record.WrongDescription
 }
 
-// withoutDamage returns an outcome whose record has only the failures at which the copy has ended.
+// withoutInFlightFailures returns an outcome whose record has only the failures that ended the run.
 func withoutInFlightFailures(outcome *hunt.Outcome) *hunt.Outcome {
 	rest := *outcome
 	rest.Application = outcome.Application.WithoutDamage()
 	return &rest
 }
 
-// failuresOf returns for each check one failure for each cause of its damage, and then the one that has ended the copy.
+// failuresOf returns the failures of a run. For each failed check, these are one failure for each set of suspects that damaged
+// in-flight requests, and then the failure that ended the run, if any.
 func (h *appHunt) failuresOf(run *activeRun, started []startedEntry, outcome *hunt.Outcome) (all []ledger.Failure) {
 	appRecord := outcome.Application
 	for _, check := range failedChecks(outcome) {
 		failure := ledger.Failure{Check: check.Name, Overloaded: outcome.Overloaded}
 		failure.SafetyViolation = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
+		// An excuse, such as an overloaded machine, can explain a slow recovery, but never wrong data.
 		mayBeEnvironment := !failure.SafetyViolation && outcome.Excuse != ""
 		failure.NeedsRerun = check.Verdict != verdict.Fail || !run.controlIsOldEnough || mayBeEnvironment
 		failure.Immediate = !mayBeEnvironment
 
 		for _, damage := range appRecord.DamageOf(check.Name) {
-			failure.InFlightOnly = len(appRecord.CausesOf(damage, outcome.Faults)) > 0 // a fault whose step has not come has hit nothing
+			// Damage has no cause if the fault's request step never occurred. No request was in flight then.
+			failure.InFlightOnly = len(appRecord.CausesOf(damage, outcome.Faults)) > 0
 			failure.Suspects = inFlightSuspects(damage, started, outcome)
 			if !slices.ContainsFunc(all, func(other ledger.Failure) bool { return failureKey(other) == failureKey(failure) }) {
 				all = append(all, failure)
 			}
 		}
 
-		// A known loss must not fail a hunt because its time has ended before the fresh requests. The entry stays untried.
+		// The scope says which requests were wrong: HitRequests means only the in-flight ones, which the loop above has covered.
+		// UnknownRequests means that the run was interrupted before later requests could tell. A known in-flight failure must not fail
+		// the hunt for that reason, so it is dropped, and its entry stays pending.
 		failure.Suspects = suspectsOf(check.Name, started, withoutInFlightFailures(outcome))
 		scope := appRecord.ScopeOf(check.Name)
-		mayBeKnown := scope == application.UnknownRequests && h.ledger.IsKnownFailure(ledger.Failure{Check: failure.Check, Suspects: failure.Suspects, InFlightOnly: true})
+		ifInFlightOnly := ledger.Failure{Check: failure.Check, Suspects: failure.Suspects, InFlightOnly: true}
+		mayBeKnown := scope == application.UnknownRequests && h.ledger.IsKnownFailure(ifInFlightOnly)
 		if scope == application.HitRequests || mayBeKnown {
 			continue
 		}
 
-		// Nor may a known failure decide its entry before the other checks have had their last look.
+		// A known failure must not settle its entry if the run was aborted before the other checks had finished.
 		failure.InFlightOnly = false
 		if wasAborted(outcome) && h.ledger.IsKnownFailure(failure) {
 			continue
@@ -135,12 +151,12 @@ func (h *appHunt) failuresOf(run *activeRun, started []startedEntry, outcome *hu
 	return all
 }
 
-// keyOf tells the failures of one try apart.
+// failureKey distinguishes the failures of one run.
 func failureKey(failure ledger.Failure) string {
 	return fmt.Sprintf("%q %t %q", failure.Check, failure.InFlightOnly, failure.Suspects)
 }
 
-// isPrompt reports whether a check has failed in the wait after the last round, and only that round is to blame.
+// failedImmediately reports whether a check failed in the recovery wait after the last batch, and all suspects are in that batch.
 func failedImmediately(check string, suspects []string, started []startedEntry, appRecord *application.Record) bool {
 	isSuspectInEarlierBatch := func(entry startedEntry) bool {
 		return slices.Contains(suspects, entry.Name()) && entry.lastFaultOfBatch != started[len(started)-1].lastFaultOfBatch
@@ -152,10 +168,11 @@ func failedImmediately(check string, suspects []string, started []startedEntry, 
 	recovery, recovered := recoveryAfter(started[len(started)-1], appRecord.WithoutDamage())
 	hasFailed := func(trouble application.Trouble) bool { return trouble.Check() == check }
 	isViolated := func(invariant application.Invariant) bool { return invariant.Name == check }
+	// A wait lists only the troubles of services. A violated invariant shows as a wait that ended without recovery.
 	return slices.ContainsFunc(recovery.Troubles, hasFailed) || !recovered && slices.ContainsFunc(appRecord.Invariants, isViolated)
 }
 
-// blameDamage returns the entries that may have done a damage, the last one first.
+// inFlightSuspects returns the names of the entries that may have damaged some in-flight requests, the latest first.
 func inFlightSuspects(damage application.Damage, started []startedEntry, outcome *hunt.Outcome) (names []string) {
 	for _, entry := range entriesWithFaults(outcome.Application.CausesOf(damage, outcome.Faults), started) {
 		names = sets.With(names, entry.Name())
@@ -163,29 +180,31 @@ func inFlightSuspects(damage application.Damage, started []startedEntry, outcome
 	return names
 }
 
-// entriesOf returns the entries that have some of the faults, the last one first.
+// entriesWithFaults returns the entries that own any of the faults, the latest first.
 func entriesWithFaults(faults []fault.Record, started []startedEntry) []startedEntry {
 	entries := sets.Filter(started, func(entry startedEntry) bool {
 		return slices.ContainsFunc(faults, func(f fault.Record) bool { return entry.hasFault(f.Number) })
 	})
-	if len(entries) == 0 && len(started) > 0 { // the probes look further back
+	if len(entries) == 0 && len(started) > 0 { // suspect the last entry; the reruns look further back
 		return started[len(started)-1:]
 	}
 	slices.Reverse(entries)
 	return entries
 }
 
-// ignoredChecks returns those whose failure under an entry does not count.
+// ignoredChecks returns the checks whose failure doesn't count under an entry, because the application need not survive its fault.
 func ignoredChecks(entry startedEntry, appRecord *application.Record) (all []ledger.InconclusiveCheck) {
 	for _, invariant := range appRecord.Invariants {
 		switch {
 		case invariant.IgnoredFrom > 0 && invariant.IgnoredFrom <= entry.faults[0].Number:
+			// The lab itself has sent a request twice, in this entry or before, which may rightly break the invariant.
 			all = append(all, ledger.InconclusiveCheck{Check: invariant.Name, Cause: ledger.Ignored, Why: application.WhyIgnored})
 		case appRecord.Excused() && !invariant.Held():
 			all = append(all, ledger.InconclusiveCheck{Check: invariant.Name, Cause: ledger.Ignored, Why: "the service may be meant to run alone"})
 		}
 	}
 
+	// An application may defend itself against a burst by locking the clients out.
 	if appRecord.LockedOut && entry.faults[0].Fault.Kind == fault.Burst {
 		for _, c := range appRecord.Load {
 			check := application.LoadCheck(c, appRecord.Load).Check()
@@ -195,18 +214,20 @@ func ignoredChecks(entry startedEntry, appRecord *application.Record) (all []led
 	return all
 }
 
-// openChecks returns those that had no result when a copy ended.
+// inconclusiveChecks returns the checks that had no result when a run ended.
 func inconclusiveChecks(outcome *hunt.Outcome) (all []ledger.InconclusiveCheck) {
 	appRecord := outcome.Application
-	if appRecord.Excused() {
+	if appRecord.Excused() { // ignoredChecks covers this run
 		return nil
 	}
 
 	for _, invariant := range appRecord.Invariants {
 		switch {
 		case invariant.Final || invariant.Output != "" || invariant.Problem == "":
+			// It had a result at the end, was violated, or its command never failed.
 		case len(appRecord.Troubles()) > 0:
-			all = append(all, ledger.InconclusiveCheck{Check: invariant.Name, Cause: ledger.Shadowed, Why: "another check had failed, and then: " + invariant.Problem})
+			why := "another check had failed, and then: " + invariant.Problem
+			all = append(all, ledger.InconclusiveCheck{Check: invariant.Name, Cause: ledger.Shadowed, Why: why})
 		case invariant.IgnoredFrom == 0:
 			all = append(all, ledger.InconclusiveCheck{Check: invariant.Name, Cause: ledger.NoAnswer, Why: invariant.Problem})
 		}
@@ -220,7 +241,8 @@ func inconclusiveChecks(outcome *hunt.Outcome) (all []ledger.InconclusiveCheck) 
 	return all
 }
 
-// failedChecks also has those that the verdict of the run has left open, for lack of a control or with an excuse.
+// failedChecks returns the checks that failed in a run. It includes those that the run's own verdict left inconclusive, because the
+// control run was too short or the machine may be to blame.
 func failedChecks(outcome *hunt.Outcome) []verdict.Check {
 	names := outcome.Application.FailedChecks()
 	return sets.Filter(outcome.Checks, func(c verdict.Check) bool {
@@ -229,10 +251,10 @@ func failedChecks(outcome *hunt.Outcome) []verdict.Check {
 	})
 }
 
-// blame returns the entries that may have caused a failure, the likeliest first. A service that breaks sends no more steps, so that is the
-// last one that has reached it.
+// suspectsOf returns the names of the entries that may have caused a check to fail, the likeliest first.
 func suspectsOf(check string, started []startedEntry, outcome *hunt.Outcome) (names []string) {
 	suspects := entriesWithFaults(outcome.Application.Blamed(outcome.Faults)[check], started)
+	// A broken service sends no more messages, so the likeliest cause is the last fault that reached that service.
 	atFailedService := sets.Filter(suspects, func(entry startedEntry) bool {
 		isAtTarget := func(trouble application.Trouble) bool {
 			return trouble.Check() == check && slices.Contains(entry.faults[0].Nodes, trouble.Container)
@@ -245,6 +267,8 @@ func suspectsOf(check string, started []startedEntry, outcome *hunt.Outcome) (na
 	return names
 }
 
+// entryResult returns what a run has shown about one entry. `complete` says that the run reached the end of its final wait without a
+// failure that ends it.
 func entryResult(entry startedEntry, outcome *hunt.Outcome, complete bool) ledger.EntryResult {
 	appRecord := outcome.Application
 	healed := slices.MaxFunc(entry.faults, func(a, b fault.Record) int { return cmp.Compare(a.HealedAt, b.HealedAt) }).HealedAt
@@ -252,8 +276,11 @@ func entryResult(entry startedEntry, outcome *hunt.Outcome, complete bool) ledge
 	result := ledger.EntryResult{RecoveryTime: recovery.Took, ObservedAfterHeal: appRecord.Ended - healed, HasUndeclaredBehavior: outcome.Asks}
 
 	lacksEvidence := func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }
+	// A trial is a fault at a request step. It proves nothing if a container restarted by itself before the check (Overtaken), or if
+	// the lab gave up on it because the application did not work (Cut).
 	isDisturbed := func(trial steps.Trial) bool { return entry.hasFault(trial.Number) && (trial.Overtaken || trial.Cut) }
-	// A service may fail long after it seemed to work, and only a wait for a recovery would notice.
+	// A service may fail long after it seemed to work. So a successful recovery wait must end at least Bound, the time limit for a
+	// recovery, after the heal.
 	worksLater := func(recovery application.Recovery) bool {
 		return len(recovery.Troubles) == 0 && recovery.From+recovery.Took >= healed+appRecord.Bound
 	}
@@ -261,14 +288,17 @@ func entryResult(entry startedEntry, outcome *hunt.Outcome, complete bool) ledge
 
 	switch {
 	case outcome.Verdict == verdict.Environment || outcome.Interrupted && !recovered:
+		// The lab ended the run, so this says nothing about the application.
 		result.Outcome = ledger.Aborted
 	case !recovered && entry.faults[0].Done() || len(entry.faults) < len(entry.Events) || slices.ContainsFunc(appRecord.Trials, isDisturbed):
+		// The application did not recover after the fault was over, or the entry did not run as planned.
 		result.Outcome = ledger.FailedOrUnchecked
 	case slices.ContainsFunc(entry.faults, lacksEvidence):
 		result.Outcome = ledger.FaultUnverified
 	case !observedLongEnough:
 		result.Outcome = ledger.Aborted
-	case !appRecord.Observed(entry.faults[0].Nodes) && entry.Target != steps.Load: // the load shows its own recovery
+	case !appRecord.Observed(entry.faults[0].Nodes) && entry.Target != steps.Load:
+		// The lab can't see the target work, so it can't tell that it has recovered. The load generator always shows its own recovery.
 		result.Outcome = ledger.TargetIdle
 	default:
 		result.Outcome = ledger.Recovered
@@ -276,7 +306,8 @@ func entryResult(entry startedEntry, outcome *hunt.Outcome, complete bool) ledge
 	return result
 }
 
-// recoveryAfter returns the wait after the round of an entry, and reports whether the services and the invariants were in order then.
+// recoveryAfter returns the last recovery wait of an entry's batch, and reports whether all services worked and all invariants held
+// after it.
 func recoveryAfter(entry startedEntry, appRecord *application.Record) (application.Recovery, bool) {
 	waits := sets.Filter(appRecord.Recoveries, func(recovery application.Recovery) bool {
 		return entry.faults[0].Number <= recovery.Fault && recovery.Fault <= entry.lastFaultOfBatch
@@ -286,6 +317,7 @@ func recoveryAfter(entry startedEntry, appRecord *application.Record) (applicati
 	}
 
 	recovery := waits[len(waits)-1]
+	// An invariant counts only if it held after the wait began, or at the end of the run.
 	unchecked := func(invariant application.Invariant) bool {
 		heldInTheEnd := invariant.Final && invariant.Output == ""
 		return !heldInTheEnd && (invariant.HeldAt == 0 || invariant.HeldAt < recovery.From)

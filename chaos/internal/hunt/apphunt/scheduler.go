@@ -12,28 +12,29 @@ import (
 	"raftlab/internal/sets"
 )
 
-// This file decides when a copy of an application starts, and answers it when it asks for more.
+// This file schedules runs. It decides how many execute in parallel and which plan starts next, and it answers the reports of a run in
+// progress.
 
-// copyRun is a copy in progress. The lock guards its fields.
+// activeRun is a run in progress. The hunt's lock guards its fields.
 type activeRun struct {
 	plan               *ledger.Plan
 	startedAt          time.Time
-	recoveredBatches   int           // number of its rounds
-	cpu                time.Duration // so far
-	controlIsOldEnough bool          // it has failed, and the control has become as old
+	recoveredBatches   int           // how many batches of the plan the application has recovered from
+	cpu                time.Duration // CPU time used so far
+	controlIsOldEnough bool          // the run has failed, and the control run has lasted as long without failing
 }
 
 const (
-	// copyGap is the time between two starts in real time. A start needs much more CPU time than a run.
+	// runStartGap is the least time between two starts in real time. Starting an application takes much more CPU than running it.
 	runStartGap = 4 * time.Second
-	// copiesMin copies run even on a busy machine.
+	// parallelRunsMin runs are allowed even on a busy machine.
 	parallelRunsMin = 2
-	// A hunt allows a further copy if all together would then need less than this share of the cores. Other programs may have made the
-	// first one seem larger.
+	// scaleUpCPUShareMax is the share of all cores below which the runs must stay after one more is allowed.
 	scaleUpCPUShareMax = 0.85
 )
 
-// startCopies reports whether any copy runs afterwards.
+// startRuns adjusts h.Workers, the current limit on parallel runs, and starts runs up to it. It reports whether any run is active
+// afterwards. h.Workers never exceeds h.Parallel.
 func (h *appHunt) startRuns(ctx context.Context) bool {
 	h.Lock()
 	defer h.Unlock()
@@ -68,9 +69,13 @@ func (h *appHunt) startRuns(ctx context.Context) bool {
 	return len(h.activeRuns) > 0
 }
 
-// bearsOneMore judges by the last minute, if the same copies have run in all of it.
+// canScaleUp reports whether the machine has CPU for one more parallel run. The first estimate may have been too cautious, because
+// other programs were busy.
 func (h *appHunt) canScaleUp() bool {
-	if h.Room == nil || h.Broken > 0 || time.Since(h.lastScaledAt) <= time.Minute {
+	isMonitored := h.Room != nil
+	hasExecutionErrors := h.Broken > 0
+	// The last minute's CPU usage says nothing if the number of runs changed during it.
+	if !isMonitored || hasExecutionErrors || time.Since(h.lastScaledAt) <= time.Minute {
 		return false
 	}
 
@@ -78,12 +83,14 @@ func (h *appHunt) canScaleUp() bool {
 	if h.control.isRunning {
 		running++
 	}
-	sharePerRun := h.Busy(time.Minute) / float64(running)
+	sharePerRun := h.Busy(time.Minute) / float64(running) // Busy is the share of all cores in use, from 0 to 1
 	return sharePerRun*float64(running+1) < scaleUpCPUShareMax
 }
 
-// nextPlan returns nil if no further copy should start now.
+// nextPlan returns the plan of the next run, or nil if none should start now. In order of preference: an urgent rerun, queued entries,
+// any other rerun, redundant entries, random faults.
 func (h *appHunt) nextPlan(ctx context.Context) *ledger.Plan {
+	// Confirming a failure comes first, even over the CPU budget, but reruns must not occupy every slot during the first pass.
 	if !h.isFirstPassStarved() {
 		plan := h.ledger.StartRerun(false)
 		if plan != nil {
@@ -101,9 +108,11 @@ func (h *appHunt) nextPlan(ctx context.Context) *ledger.Plan {
 			return nil
 		}
 	}
-	if h.CountReached() { // a known finding does not use up --count
-		queue = sets.Filter(ledger.InRunGroup(queue, ledger.KnownFailureGroup), func(queued ledger.QueuedEntry) bool { return queued.Phase == ledger.FirstPassPhase })
+	// h.Drawn counts runs against --count. Known failures of the first pass don't use it up, so they may still run.
+	if h.CountReached() {
+		queue = sets.Filter(ledger.InRunGroup(queue, ledger.KnownFailureGroup), inFirstPass)
 	} else if len(queue) == 0 || queue[0].Priority >= ledger.ThroughList {
+		// At most known failures and redundant entries are left, so there is time for the other reruns.
 		if plan := h.ledger.StartRerun(true); plan != nil {
 			return plan
 		}
@@ -119,21 +128,23 @@ func (h *appHunt) nextPlan(ctx context.Context) *ledger.Plan {
 	return h.ledger.StartRun(ledger.InRunGroup(queue, group))
 }
 
-// neglectsFirstPass reports whether the first pass could go on, but all copies do something else. A further probe must then wait.
+func inFirstPass(queued ledger.QueuedEntry) bool { return queued.Phase == ledger.FirstPassPhase }
+
+// isFirstPassStarved reports whether first-pass entries could run, but all active runs are doing something else.
 func (h *appHunt) isFirstPassStarved() bool {
-	waiting := sets.Filter(h.ledger.Queue(ledger.ThroughFirstPass), func(queued ledger.QueuedEntry) bool { return queued.Phase == ledger.FirstPassPhase })
+	waiting := sets.Filter(h.ledger.Queue(ledger.ThroughFirstPass), inFirstPass)
 	hasActiveRun := func(queued ledger.QueuedEntry) bool { return h.ledger.RunsInGroup(queued.RunGroup) > 0 }
 	couldProceed := len(waiting) > 0 && !h.isCPUBudgetSpent() && !h.CountReached()
 	return couldProceed && len(h.activeRuns) > 0 && !slices.ContainsFunc(waiting, hasActiveRun)
 }
 
-// firstPassNeedsMachine reports whether a copy with other entries would slow down the first pass. In virtual time, each copy has a core.
+// firstPassNeedsAllCores reports whether a run of other entries would slow down the first pass. In virtual time it wouldn't, because
+// each run has its own core.
 func (h *appHunt) firstPassNeedsAllCores() bool {
-	inFirstPass := func(queued ledger.QueuedEntry) bool { return queued.Phase == ledger.FirstPassPhase }
 	return !h.Space.Virtual && slices.ContainsFunc(h.unfinishedEntries(), inFirstPass)
 }
 
-// left returns the entries that wait, and those whose recovery a copy has not reported yet.
+// unfinishedEntries returns the queued entries, and the entries of active runs that have not recovered yet.
 func (h *appHunt) unfinishedEntries() []ledger.QueuedEntry {
 	unfinished := h.ledger.Queue(h.priorityLimit())
 	for _, run := range h.activeRuns {
@@ -144,6 +155,7 @@ func (h *appHunt) unfinishedEntries() []ledger.QueuedEntry {
 	return unfinished
 }
 
+// hasCapacityForRun reports whether the machine can take the start of another run right now.
 func (h *appHunt) hasCapacityForRun() bool {
 	switch {
 	case h.Space.Virtual || len(h.activeRuns) == 0:
@@ -152,15 +164,17 @@ func (h *appHunt) hasCapacityForRun() bool {
 		return false
 	}
 
-	// A copy may be idle during its start, and shows only afterwards what it needs.
+	// A run may be idle while it starts, and shows its real CPU usage only afterwards. So few may be starting at once.
 	starting := sets.Filter(h.activeRuns, func(run *activeRun) bool { return time.Since(run.startedAt) < h.costs.startup })
-	if h.Room == nil || len(h.activeRuns) < parallelRunsMin {
+	isMonitored := h.Room != nil
+	if !isMonitored || len(h.activeRuns) < parallelRunsMin {
 		return true
 	}
-	busy := max(h.Busy(2*runStartGap), h.Busy(h.costs.startup)) // all copies may wait at the same moment
+	busy := max(h.Busy(2*runStartGap), h.Busy(h.costs.startup)) // two windows, because all runs may idle at the same moment
 	return len(starting) < max(parallelRunsMin, h.Parallel/runsPerCoreMax) && busy < usableShare
 }
 
+// isCPUBudgetSpent reports whether the finished and the active runs have used up --cpu. Zero means no limit.
 func (h *appHunt) isCPUBudgetSpent() bool {
 	used := h.Summary.CPU.Spent()
 	for _, run := range h.activeRuns {
@@ -169,37 +183,41 @@ func (h *appHunt) isCPUBudgetSpent() bool {
 	return h.CPU > 0 && used >= h.CPU
 }
 
-// through says how far the hunt goes now. What follows the list must not take a copy from it, or delay its last watch.
+// priorityLimit returns how far down the queue the hunt goes at present.
 func (h *appHunt) priorityLimit() ledger.Priority {
 	isPending := func(cell huntlist.Cell) bool { return cell.Listed && cell.Status == ledger.Pending }
 	switch {
 	case h.Until == huntlist.UntilFirstPass:
 		return ledger.ThroughFirstPass
 	case h.Until == huntlist.UntilList || slices.ContainsFunc(h.table.Cells, isPending):
+		// Redundant entries must not take a slot from the others, or prolong a run whose results are awaited.
 		return ledger.ThroughList
 	}
 	return ledger.ThroughAll
 }
 
-// queue returns the entries that wait, and that would have a result in time in a copy that is ready after a delay. The first pass is worth
-// a try until the end.
+// entriesThatFitDeadline returns the queued entries that would finish before the deadline in a run that is ready after `delay`.
 func (h *appHunt) entriesThatFitDeadline(ctx context.Context, delay time.Duration) []ledger.QueuedEntry {
 	return sets.Filter(h.ledger.Queue(h.priorityLimit()), func(queued ledger.QueuedEntry) bool {
-		return queued.Phase == ledger.FirstPassPhase || h.Space.Virtual || delay+queued.EstimatedDuration+h.costs.teardown < hunt.TimeLeft(ctx)
+		// No hunt passes without the first pass, so it is always worth starting. Virtual time doesn't wait for the estimates.
+		return queued.Phase == ledger.FirstPassPhase || h.Space.Virtual ||
+			delay+queued.EstimatedDuration+h.costs.teardown < hunt.TimeLeft(ctx)
 	})
 }
 
-// neediest returns the lane that gains most from a further copy. It is empty if that copy would cost more time than it saves.
+// groupForNextRun returns the run group that gains most from another run. It returns "" if the run would cost more time than it saves.
 func (h *appHunt) groupForNextRun(queue []ledger.QueuedEntry) (best string) {
+	// Another run pays off only if the backlog per run exceeds the time to start and remove it.
 	longest := h.costs.startup + h.costs.teardown
 	for _, group := range ledger.RunGroups(queue) {
 		runs := h.ledger.RunsInGroup(group)
 		if runs == 0 {
-			return group
+			return group // the queue is sorted, so this is the most urgent group without a run
 		}
 
 		backlogPerRun := totalEstimate(ledger.InRunGroup(queue, group)) / time.Duration(runs)
-		if group == ledger.FirstPassGroup && backlogPerRun > 3*h.costs.startup && !h.Space.Virtual { // a verdict waits for it
+		// The verdict waits for the first pass, so it goes before groups with a longer backlog.
+		if group == ledger.FirstPassGroup && backlogPerRun > 3*h.costs.startup && !h.Space.Virtual {
 			return group
 		}
 		if backlogPerRun > longest {
@@ -210,13 +228,14 @@ func (h *appHunt) groupForNextRun(queue []ledger.QueuedEntry) (best string) {
 	return best
 }
 
-// draw returns random faults if all entries have had their turn. It takes only those from which the application has recovered.
+// randomPlan returns a plan of random faults once every entry has run, and otherwise nil.
 func (h *appHunt) randomPlan(ctx context.Context) *ledger.Plan {
 	isLate := !h.Space.Virtual && hunt.TimeLeft(ctx) < 2*(h.costs.startup+h.costs.teardown)
 	if h.priorityLimit() != ledger.ThroughAll || len(h.ledger.Queue(ledger.ThroughAll)) > 0 || isLate || h.CountReached() {
 		return nil
 	}
 
+	// Combine only entries that the application survives one by one: the others would fail for a known reason.
 	recovered := sets.Filter(h.list.Entries, func(entry ledger.Entry) bool {
 		return h.Shard.Has(entry) && slices.Contains([]ledger.Status{ledger.Passed, ledger.Undeclared}, h.ledger.Status(entry.Name()))
 	})
@@ -230,10 +249,11 @@ func (h *appHunt) randomPlan(ctx context.Context) *ledger.Plan {
 	return plan
 }
 
+// executeRun executes a run to its end, answers its reports meanwhile, and records its result.
 func (h *appHunt) executeRun(ctx context.Context, run *activeRun) {
 	guide := func(report application.Report) application.Order {
 		switch {
-		case report.Advice != "": // the first run has given it
+		case report.Advice != "": // the user has seen it during the first run
 			return application.Order{}
 		case len(report.Overdue) > 0:
 			return h.answerOverdueChecks(ctx, run, report.Overdue)
@@ -248,7 +268,7 @@ func (h *appHunt) executeRun(ctx context.Context, run *activeRun) {
 	defer h.Unlock()
 	h.activeRuns = sets.Without(h.activeRuns, run)
 	h.recordRun(run, outcome)
-	if outcome.Busy {
+	if outcome.Busy { // clients waited too long on an overloaded machine
 		h.scaleDown()
 	}
 
@@ -258,6 +278,7 @@ func (h *appHunt) executeRun(ctx context.Context, run *activeRun) {
 	}
 }
 
+// answerRecovery answers a run that has recovered from all its batches. The order has a longer schedule, or is empty to end the run.
 func (h *appHunt) answerRecovery(ctx context.Context, run *activeRun, report application.Report) application.Order {
 	h.Lock()
 	defer h.Unlock()
@@ -266,6 +287,7 @@ func (h *appHunt) answerRecovery(ctx context.Context, run *activeRun, report app
 
 	extendableRuns := sets.Filter(h.activeRuns, func(other *activeRun) bool { return other.plan.RunGroup != "" })
 
+	// An empty queue ends the run. After scaleDown, this is how the surplus runs end.
 	var queue []ledger.QueuedEntry
 	if ctx.Err() == nil && !h.isCPUBudgetSpent() && len(extendableRuns) <= h.Workers && !h.hasNewInFlightFailure(run, report) {
 		queue = h.entriesThatFitDeadline(ctx, 0)
@@ -276,8 +298,8 @@ func (h *appHunt) answerRecovery(ctx context.Context, run *activeRun, report app
 	return application.Order{Schedule: run.plan.Schedule(h.Seed).String()}
 }
 
-// hasNews reports whether the last round of a copy has done the first damage of its kind. The copy then ends, because the ledger learns of
-// a failure only at that time, and a short hunt must still confirm it.
+// hasNewInFlightFailure reports whether the run's last batch has made in-flight requests fail a check for the first time in this hunt.
+// The run could go on, but should end: the ledger learns of failures only then, and a short hunt must still have time to confirm it.
 func (h *appHunt) hasNewInFlightFailure(run *activeRun, report application.Report) bool {
 	return slices.ContainsFunc(report.Damaged, func(check string) bool {
 		isKnownUnder := func(entry ledger.Entry) bool {
@@ -288,11 +310,13 @@ func (h *appHunt) hasNewInFlightFailure(run *activeRun, report application.Repor
 	})
 }
 
-// overloadMax outlasts the start of a copy, or a burst. To end a copy for such a peak would only add the start of its successor.
+// overloadDurationMax outlasts the start of a run, or a burst of load. Ending a run for such a peak would only add the start of the
+// next.
 const overloadDurationMax = 90 * time.Second
 
+// staysOverloaded reports whether the machine has been overloaded for longer than overloadDurationMax. It updates lastNotOverloadedAt.
 func (h *appHunt) staysOverloaded() bool {
-	const fullShare = 0.9 // the load also counts threads that wait for a disk
+	const fullShare = 0.9 // the load average also counts threads that wait for a disk, so check the cores too
 	hasIdleCores := h.Busy != nil && h.Busy(time.Minute) < fullShare
 	if h.Space.Virtual || h.lastNotOverloadedAt.IsZero() || hasIdleCores || !h.Overloaded() {
 		h.lastNotOverloadedAt = time.Now()
@@ -300,7 +324,7 @@ func (h *appHunt) staysOverloaded() bool {
 	return time.Since(h.lastNotOverloadedAt) > overloadDurationMax
 }
 
-// shed lowers the number of copies on an overloaded machine.
+// scaleDown lowers the limit on parallel runs on an overloaded machine.
 func (h *appHunt) scaleDown() {
 	fewer := min(h.Workers, len(h.activeRuns)) - 1
 	if fewer >= parallelRunsMin {
@@ -310,7 +334,7 @@ func (h *appHunt) scaleDown() {
 	}
 }
 
-// orderAfterFailure waits for the control if the copy can make a finding. The failure of an older copy is first tried in a fresh one.
+// answerFailure answers a run that has failed, with the baseline to compare itself to.
 func (h *appHunt) answerFailure(ctx context.Context, run *activeRun, report application.Report) application.Order {
 	h.Lock()
 	defer h.Unlock()
@@ -320,9 +344,10 @@ func (h *appHunt) answerFailure(ctx context.Context, run *activeRun, report appl
 		return !h.ledger.IsKnownFailure(ledger.Failure{Check: check, InFlightOnly: slices.Contains(report.Damaged, check), Suspects: entries})
 	}
 	switch {
-	case len(entries) == 0:
+	case len(entries) == 0: // a run without faults is its own control
 		run.controlIsOldEnough = true
 	case (run.plan.HasAtMostOneEntry() || run.plan.IsRerun()) && slices.ContainsFunc(report.Failed, isUnknown):
+		// Only such a run can confirm a finding, so only it waits for the control. Any other failure is rerun first.
 		run.controlIsOldEnough = h.awaitControl(ctx, report.Age)
 	}
 	return application.Order{Baseline: h.control.baseline}

@@ -13,6 +13,7 @@ import (
 	"raftlab/internal/sets"
 )
 
+// stepDiagram returns the sequence diagram of a fault at a request step, with the request's usual messages for comparison.
 func stepDiagram(trial steps.Trial, appRecord *application.Record) *apptable.StepStory {
 	diagram := &apptable.StepStory{Strike: trial.Strike, Condition: appRecord.Condition(trial), Lines: trial.Lines}
 	if appRecord.Baseline != nil && !trial.Strike.InBackground() {
@@ -22,20 +23,21 @@ func stepDiagram(trial steps.Trial, appRecord *application.Record) *apptable.Ste
 	return diagram
 }
 
-// stepStory returns the story of a run that has had only one fault, if this is at a step and has made the check fail. A hunt blames no
-// step before such a run, because earlier trials may have prepared the failure.
+// failureDiagram returns the sequence diagram that explains why a check failed, or nil.
 func failureDiagram(outcome *hunt.Outcome, check string) *apptable.StepStory {
 	if c, failed := outcome.Application.FailedStop(check); failed {
 		return &apptable.StepStory{Condition: c.Replica + " is stopped during a request", Lines: c.Stops[0].Lines}
 	}
 
 	trial, found := outcome.Application.Culprit(check, outcome.Faults)
+	// A step is blamed only if it was the run's only fault, because earlier faults may have prepared the failure.
 	if !found || len(outcome.Faults) != 1 {
 		return nil
 	}
 	return stepDiagram(trial, outcome.Application)
 }
 
+// newTable returns the result table of a hunt, with what the first run has shown about the application.
 func newTable(list *applist.List, stored huntlist.List) *apptable.Table {
 	known := &list.Known
 	t := &apptable.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
@@ -48,8 +50,10 @@ func newTable(list *applist.List, stored huntlist.List) *apptable.Table {
 	return t
 }
 
-// observe takes in what a run has seen beside its entries, and returns the suspicions that are new.
+// recordObservations adds to the table what a run has seen apart from its entries' results. It returns the new suspicions:
+// observations that are worth a look, but fail no check.
 func (h *appHunt) recordObservations(plan *ledger.Plan, outcome *hunt.Outcome) (added []apptable.Suspicion) {
+	// Learn about the containers only from a run that no failure has ended.
 	if len(sets.Except(outcome.Symptoms.Names(), outcome.Application.OnlyDamaged())) == 0 {
 		h.recordContainerObservations(outcome.Application)
 	}
@@ -59,6 +63,7 @@ func (h *appHunt) recordObservations(plan *ledger.Plan, outcome *hunt.Outcome) (
 		return !h.table.AcceptsAnywhere(check, outcome.Application.ScopeOf(check) == application.HitRequests)
 	}
 	for _, seen := range outcome.Application.Suspicions {
+		// This suspicion stands in for tolerated failures. It is no news if known.yml accepts them all.
 		if seen.Excuses && !slices.ContainsFunc(outcome.Application.ExcusedChecks(), isUnknown) {
 			continue
 		}
@@ -78,7 +83,8 @@ func (h *appHunt) recordObservations(plan *ledger.Plan, outcome *hunt.Outcome) (
 	return added
 }
 
-// updateData adds what a run has seen of the containers. The first run may be too short to see a service work for a slow load.
+// recordContainerObservations adds what a run has seen of the containers. Under a slow load, the first run may be too short to see a
+// service work.
 func (h *appHunt) recordContainerObservations(appRecord *application.Record) {
 	for _, container := range appRecord.Containers {
 		if container.UnderLoad != "" && !slices.Contains(h.containersWithErrors, container.Name) {

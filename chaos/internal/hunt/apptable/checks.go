@@ -14,7 +14,7 @@ import (
 
 // This file reads the table by its checks: which have held, and which were not judged.
 
-// AcceptedUnder implements ledger.Ledger.Known.
+// AcceptedUnder implements ledger.Ledger.KnownFailures.
 func (t *Table) AcceptedUnder(entry string) (all []ledger.KnownFailure) {
 	for _, f := range t.Known {
 		if !f.Accepts(entry) {
@@ -30,7 +30,7 @@ func (t *Table) AcceptedUnder(entry string) (all []ledger.KnownFailure) {
 	return all
 }
 
-// AcceptsAnywhere reports whether the team knows that a check fails, under whichever entry. `isHit` is ledger.Failure.Hit.
+// AcceptsAnywhere reports whether the team knows that a check fails, under whichever entry. `isHit` is ledger.Failure.InFlightOnly.
 func (t *Table) AcceptsAnywhere(check string, isHit bool) bool {
 	return slices.ContainsFunc(t.Known, func(f huntlist.KnownFinding) bool { return !f.Expired && f.Check == check && (isHit || !f.OnlyHit()) })
 }

@@ -111,7 +111,7 @@ type OfCluster struct {
 
 // OfApplication is the part of a finding that only an application has.
 type OfApplication struct {
-	Standing  Standing            `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
+	Standing  Standing            `json:"standing,omitempty"`  // see ledger.TriageState; empty in the hunts up to 7b0146f0
 	Alone     bool                `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
 	Entries   []string            `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
 	Losing    []string            `json:"losing,omitempty"`    // those of them that lose only the requests which they hit
