@@ -17,4 +17,6 @@ type labLimits struct{}
 
 func parseLabLimits(string) (labLimits, error) { return labLimits{}, nil }
 
+func newLabDisk(options) disk { return nil }
+
 func (*hooks) useLab(labLimits, *slog.Logger) {}

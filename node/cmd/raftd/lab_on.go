@@ -22,6 +22,14 @@ type labLimits = lab.Limits
 
 func parseLabLimits(list string) (labLimits, error) { return lab.ParseLimits(list) }
 
+// newLabDisk returns nil unless --lab-limits limits the disk.
+func newLabDisk(o options) disk {
+	if o.labLimits.Disk == 0 {
+		return nil
+	}
+	return lab.NewDisk(o.data, int64(o.labLimits.Disk))
+}
+
 // useLab replaces the clock and the state machine of the node, so that raftlab can change the clock and read all writes over
 // HTTP.
 func (h *hooks) useLab(limits labLimits, logger *slog.Logger) {

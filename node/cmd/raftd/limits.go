@@ -58,10 +58,23 @@ func (o *options) limits(disk int64) limits {
 // labLogSizes are so small that a node begins and deletes log files even in a short run of raftlab.
 var labLogSizes = wal.Sizes{Segment: 64 << 10, Chunk: 32 << 10}
 
+// disk is the file system of the data directory.
+type disk interface {
+	vfs.FS
+	Space(dir string) (vfs.Space, error)
+}
+
+func (o *options) disk() disk {
+	if o.labDisk != nil {
+		return o.labDisk
+	}
+	return vfs.OS{}
+}
+
 // space returns the size and the free space of the disk for the data directory. The data directory may not exist yet.
 func (o *options) space() (vfs.Space, error) {
 	for dir := o.data; ; dir = filepath.Dir(dir) {
-		space, err := vfs.OS{}.Space(dir)
+		space, err := o.disk().Space(dir)
 		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 			return space, err
 		}

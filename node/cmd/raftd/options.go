@@ -68,6 +68,7 @@ type options struct {
 	lab          bool
 	labLimitList string
 	labLimits    labLimits // the limits in `labLimitList`
+	labDisk      disk      // nil unless they limit the disk
 
 	notLeader string
 	peerProxy string
@@ -171,7 +172,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.BoolVar(&o.tlsOptional, "tls-optional", false, "also accept plaintext connections, and use plaintext with peers that don't have TLS yet; only for enabling or disabling TLS in a running cluster")
 	flags.StringVar(&o.notLeader, "not-leader", "forward", "how a follower handles a write: `forward` it to the leader, or redirect the client")
 	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; requires a build with -tags lab")
-	flags.StringVar(&o.labLimitList, "lab-limits", "", "with --lab: `name=value,...` to replace the limits sessions (remembered idempotency keys; the same on all nodes), backlog (bytes), requests, watches and connections")
+	flags.StringVar(&o.labLimitList, "lab-limits", "", "with --lab: `name=value,...` to replace the limits sessions (remembered idempotency keys; the same on all nodes), backlog (bytes), requests, watches, connections and disk (bytes)")
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for peer connections")
 	flags.StringVar(&o.logFormat, "log", "text", "log `format`: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "minimum log `level`: debug, info, warn or error")

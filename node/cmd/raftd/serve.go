@@ -24,7 +24,6 @@ import (
 	"raftlab/node/internal/server"
 	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/vfs"
 	"raftlab/node/transport"
 	"raftlab/raft"
 )
@@ -52,6 +51,7 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 	if err != nil {
 		return err
 	}
+	o.labDisk = newLabDisk(o)
 	listener := newStartupServer(port.(*net.TCPListener), o)
 	links, err := o.links()
 	if err != nil {
@@ -97,7 +97,7 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 		return stopped(err)
 	}
 	defer log.Close()
-	directory, err := storage.Join(log, found, vfs.OS{}, o.data)
+	directory, err := storage.Join(log, found, o.disk(), o.data)
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", o.data, err)
 	}
@@ -151,7 +151,7 @@ func checkLevel(entries []raft.Entry) error {
 // node must join an existing cluster.
 func openLog(o options, findCluster func() (bool, error), logger *slog.Logger) (*wal.Log, wal.Recovered, error) {
 	checkLogFits(o.data, o.heap, logger)
-	log, found, err := wal.Open(vfs.OS{}, o.data, o.measuredLimits().log)
+	log, found, err := wal.Open(o.disk(), o.data, o.measuredLimits().log)
 	switch {
 	case errors.Is(err, wal.ErrNotExist):
 		return createLog(o, findCluster, logger)
@@ -189,7 +189,7 @@ func createLog(o options, findCluster func() (bool, error), logger *slog.Logger)
 	if !joins {
 		id.Cluster = cluster // in the first write, so that a data directory without a cluster always belongs to a node that joins one
 	}
-	log, err := wal.Create(vfs.OS{}, o.data, id, o.measuredLimits().log)
+	log, err := wal.Create(o.disk(), o.data, id, o.measuredLimits().log)
 	if err != nil {
 		return nil, wal.Recovered{}, fmt.Errorf("data directory %s: %w", o.data, err)
 	}

@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ type Limits struct {
 	Requests    int // concurrent requests for keys
 	Watches     int // open watches, and reads that wait for min_index
 	Connections int // connections to clients
+	Disk        int // bytes of the data directory; see Disk
 }
 
 // smallRetryWindow replaces upkeep.RetryWindow if Limits.Sessions is set. The lab's clients retry for 5 s.
@@ -30,11 +32,13 @@ func ParseLimits(list string) (Limits, error) {
 		return l, nil
 	}
 
-	fields := map[string]*int{"sessions": &l.Sessions, "backlog": &l.Backlog, "requests": &l.Requests, "watches": &l.Watches, "connections": &l.Connections}
+	fields := map[string]*int{
+		"sessions": &l.Sessions, "backlog": &l.Backlog, "requests": &l.Requests, "watches": &l.Watches, "connections": &l.Connections, "disk": &l.Disk,
+	}
 	for pair := range strings.SplitSeq(list, ",") {
 		name, value, _ := strings.Cut(pair, "=")
 		field := fields[name]
-		number, err := strconv.ParseInt(value, 10, 32)
+		number, err := strconv.Atoi(value)
 		switch {
 		case field == nil:
 			return Limits{}, fmt.Errorf("unknown limit %q; the limits are %s", name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
@@ -42,10 +46,12 @@ func ParseLimits(list string) (Limits, error) {
 			return Limits{}, fmt.Errorf("%s is given twice", name)
 		case err != nil || number < 1:
 			return Limits{}, fmt.Errorf("%s must be a positive integer, not %q", name, value)
+		case name != "disk" && number > math.MaxInt32:
+			return Limits{}, fmt.Errorf("%s must be at most %d", name, math.MaxInt32)
 		case name == "sessions" && number > kv.SessionsMax:
 			return Limits{}, fmt.Errorf("sessions must be at most %d, because no snapshot can hold more", kv.SessionsMax)
 		}
-		*field = int(number)
+		*field = number
 	}
 	return l, nil
 }

@@ -9,7 +9,7 @@ func TestParseLimitsLeavesAbsentLimitsZero(t *testing.T) {
 	for list, want := range map[string]Limits{
 		"":           {},
 		"requests=8": {Requests: 8},
-		"sessions=1,backlog=2,requests=3,watches=4,connections=5": {1, 2, 3, 4, 5},
+		"sessions=1,backlog=2,requests=3,watches=4,connections=5,disk=6": {1, 2, 3, 4, 5, 6},
 	} {
 		got, err := ParseLimits(list)
 		if err != nil || got != want {
