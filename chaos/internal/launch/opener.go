@@ -6,6 +6,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/deployment"
 )
 
 // opener makes the harness.System of a run from its adapter. Each call returns a new one, so a check can open a system and ask it
@@ -17,9 +18,10 @@ type opener struct {
 	clientCommands string  // the value of --client-commands
 
 	// Only for raftd.
-	nodeArgs string
-	token    string      // content of --token-file
-	lacksLab func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
+	deployment deployment.Deployment
+	nodeArgs   string
+	token      string      // content of --token-file
+	lacksLab   func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
 }
 
 // open returns the adapter for --system, with the declared commands.
@@ -41,6 +43,7 @@ func (o opener) openAdapter(image, binary string) harness.System {
 		options := raftkv.Options{Image: image, Binary: binary, NoLab: o.lacksLab != nil && o.lacksLab(), Token: o.token}
 		if o.adapterAddsArgs() {
 			options.Args = strings.Fields(o.nodeArgs)
+			options.Deployment = o.deployment
 		}
 		return raftkv.New(options)
 	}
@@ -52,7 +55,7 @@ func (o opener) openAdapter(image, binary string) harness.System {
 }
 
 // adapterAddsArgs reports whether --node-args reaches the nodes through the adapter. That of raftd must know them, because its guarantees
-// assume the default timeouts.
+// depend on the timeouts.
 func (o opener) adapterAddsArgs() bool {
 	return o.adapter.name == raftd.name && o.adapter.folder == nil
 }

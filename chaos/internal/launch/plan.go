@@ -127,7 +127,8 @@ func Resolve(r Request) (_ *Plan, err error) {
 		return nil, err
 	}
 
-	for _, step := range []func() error{p.findSystem, p.findPrograms, p.resolveBackend, p.checkClients} {
+	deploy := func() error { return p.deploy(seed) }
+	for _, step := range []func() error{p.findSystem, p.findPrograms, deploy, p.resolveBackend, p.checkClients} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -350,7 +351,9 @@ func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error)
 
 // Invocation returns the command line that repeats the plan.
 func (p *Plan) Invocation() Invocation {
-	return Invocation{p.Request, p.Schedule, p.backend, p.adapter.folder}
+	request := p.Request
+	request.Deployment = p.opener.deployment.String() // a later release may draw another one
+	return Invocation{request, p.Schedule, p.backend, p.adapter.folder}
 }
 
 // GoPackages returns the directory of each package of a node in virtual time, by its import path.

@@ -175,6 +175,8 @@ func (s Settings) Ordinary() (Settings, error) {
 		return s, err
 	case s.NodeArgs+s.NodeEnv != "":
 		return s, usage("the run has the setting node-args or node-env, which only the nodes in virtual time can get")
+	case s.Deployment != "":
+		return s, usage("the run has --deployment, which only the nodes in virtual time can get")
 	case s.IgnoreFsync:
 		return s, usage("the run has --ignore-fsync, which only the disks in virtual time can do")
 	case a.folder != nil:

@@ -31,6 +31,8 @@ type Settings struct {
 	NodeEnv  string `json:"node-env,omitempty"`
 	Date     string `json:"date,omitempty"`
 
+	Deployment string `json:"deployment,omitempty"` // of raftd; see package deployment
+
 	IgnoreFsync bool `json:"ignore-fsync,omitempty"`
 
 	Selector      string `json:"selector,omitempty"`

@@ -50,6 +50,9 @@ func (p *Plan) Title() string {
 	if p.emulated {
 		text += "\n        " + verdict.Emulation
 	}
+	if p.Deployed() != "" {
+		text += "\nraftd   " + p.Deployed()
+	}
 	if p.build != "" {
 		text += "\nbuild   " + p.build
 	}

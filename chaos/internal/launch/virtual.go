@@ -36,6 +36,8 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.Var(&list{to: &f.NodeArgs, separator: " "}, "node-args",
 		"extra `arguments` for each node, separated by spaces, such as '--log-level debug'")
 	s.Var(&list{to: &f.NodeEnv, separator: " "}, "node-env", "extra environment `variables` for each node, separated by spaces, such as LOG=debug")
+	s.StringVar(&f.Deployment, "deployment", "", "how raftd is deployed: drawn lets the seed choose its start, flags, limits and machines; "+
+		"`settings` such as drawn,tls,memory=64MiB replace what was drawn")
 	s.BoolVar(&f.Cover, "cover", false,
 		"write the nodes' code coverage to coverage.txt; raftlab hunt lists the code that no run reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid "+
@@ -48,7 +50,7 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 
 func (virtualBackend) accepts() []flagRule {
 	return []flagRule{
-		{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"},
+		{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "deployment"},
 		{flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}, {flag: "copy-max"},
 	}
 }
@@ -185,6 +187,7 @@ func (b virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	own := *p.virtual.lab // each run has its own trace
 	own.Machines = slices.Clone(own.Machines)
 	own.IgnoreFsync = p.IgnoreFsync
+	own.Hardware = p.opener.deployment.Hardware
 	p.virtual.lab = &own
 
 	variables, arguments := setting.Split(p.nodeSettings()...)

@@ -19,7 +19,7 @@ type fsync struct {
 
 // beginSync notes an fsync. At its end, it makes durable what is written now.
 func (g *guest) beginSync(m wire.Message) {
-	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(protocol.SyncTime(g.random))}
+	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(protocol.SyncTime(g.random) + g.k.setup.Hardware.SyncTime)}
 	if g.files != nil {
 		s.sync = g.files.BeginSync(m, func() { g.syncBefore(m) })
 	}

@@ -45,7 +45,11 @@ func (c *programs) machine(node string) machine.Machine {
 
 	spec := c.system.Spec(self, all)
 	args := append([]string{filepath.Base(program)}, spec.Args...)
-	return machine.Machine{Name: node, Program: program, Args: args, Env: spec.Env, Dirs: []string{dataDir}}
+	m := machine.Machine{Name: node, Program: program, Args: args, Env: spec.Env, Dirs: []string{dataDir}}
+	if provider, ok := harness.Capability[control.FileProvider](c.system); ok {
+		m.Files = provider.Files(node)
+	}
+	return m
 }
 
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {

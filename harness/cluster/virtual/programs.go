@@ -123,8 +123,11 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 		return nil, err
 	}
 
-	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]control.Build{}}
-	c.options.Lab = cmp.Or(b.Lab, &machine.Setup{})
+	b.Lab = cmp.Or(b.Lab, &machine.Setup{})
+	functions := b.functions()
+	functions.Latency = b.Lab.Hardware.Latency
+	c := &programs{Cluster: functions.cluster(), options: b, system: system, builds: map[string]control.Build{}}
+	c.network.LimitBandwidth(b.Lab.Hardware.Bandwidth, b.Lab.Hardware.ClientBandwidth)
 	c.planAddresses()
 	if err := c.connect(system, run); err != nil {
 		return nil, err

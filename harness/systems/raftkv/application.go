@@ -1,6 +1,7 @@
 package raftkv
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -124,7 +125,7 @@ func (s *System) newApplication(ctx context.Context, node string, first lineariz
 
 	a := &application{system: s, home: node, nodes: map[string]string{}, hidesETag: first.Client%3 == 1}
 	a.leases = leaseLedger{attempted: map[string]time.Time{}, confirmed: map[string]time.Time{}}
-	config := raftd.Config{Token: s.Token, Dial: a.dial}
+	config := raftd.Config{Token: cmp.Or(s.deployment.ApplicationToken(), s.Token), Dial: a.dial}
 	if s.simulated.Load() { // on a real network, the cluster may remember the idempotency keys of an earlier run
 		seed := sha256.Sum256(fmt.Append(nil, node, first.Client, first.ID, time.Now().UnixNano()))
 		config.Random = rand.NewChaCha8(seed)

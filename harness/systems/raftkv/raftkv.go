@@ -26,6 +26,7 @@ import (
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/deployment"
 	"raftlab/linearizability"
 )
 
@@ -39,14 +40,17 @@ type Options struct {
 	Args   []string // more arguments for every node
 	NoLab  bool     // the nodes run already, without the flag --lab
 	Token  string   // token that the nodes demand; default: $RAFTLAB_TOKEN
+
+	// Deployment is for the commands of raftlab, in virtual time. Leave it zero.
+	Deployment deployment.Deployment
 }
 
 // System is the adapter for raftd. Call Close after the last use of a System.
 type System struct {
 	httpkv.System
-	args        []string
-	hasOwnFlags bool // args change no timeout and no limit
-	noLab       bool
+	deployment deployment.Deployment
+	flags      nodeFlags // those of the deployment, and then the user's
+	noLab      bool
 
 	seen    atomic.Uint64          // the highest Raft-Index of all replies
 	cluster atomic.Pointer[string] // the id in the cursors of watches
@@ -80,14 +84,15 @@ var (
 	_ harness.LogReader     = (*System)(nil)
 	_ harness.SessionKeeper = (*System)(nil)
 	_ harness.Specializer   = (*System)(nil)
+	_ control.FileProvider  = (*System)(nil)
 )
 
 // New returns the adapter for raftd.
 func New(o Options) *System {
-	s := &System{args: o.Args, hasOwnFlags: changeOnlyLog(o.Args), noLab: o.NoLab, System: httpkv.System{
+	s := &System{deployment: o.Deployment, flags: append(o.Deployment.Args(), o.Args...), noLab: o.NoLab, System: httpkv.System{
 		Image:     cmp.Or(o.Image, os.Getenv("RAFTLAB_IMAGE"), DefaultImage),
 		Binary:    cmp.Or(o.Binary, os.Getenv("RAFTLAB_RAFTD")),
-		Token:     cmp.Or(o.Token, os.Getenv("RAFTLAB_TOKEN")),
+		Token:     cmp.Or(o.Deployment.Token(), o.Token, os.Getenv("RAFTLAB_TOKEN")),
 		Functions: slices.Concat(workload.Registers.Functions, common.kinds()),
 		ReadyPath: "/readyz", // answers 200 if the node knows a leader, has caught up, is a voter, and can write to its disk
 		Outcome:   outcome,
@@ -101,35 +106,6 @@ func (s *System) Name() string { return "raftd" }
 
 // Sessions returns true: if a client repeats one of the newest 10,000 writes, raftd does not execute it again.
 func (s *System) Sessions() bool { return true }
-
-// Spec starts the first node without --join, so that it creates a cluster. The other nodes join that node. A node that is
-// added to a running cluster joins through the nodes in self.Join.
-func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
-	// The snapshot settings are so low that nodes take and install snapshots even in a short run.
-	args := []string{"--listen", self.Listen, "--advertise", self.Address, "--data", self.Data, "--log", "json",
-		"--snapshot-entries", "50", "--tail-entries", "10", "--lab"}
-	switch {
-	case len(self.Join) > 0:
-		args = append(args, "--join", strings.Join(self.Join, ","))
-	case self.Name != all[0].Name:
-		args = append(args, "--join", all[0].Address)
-	}
-	if self.PeerProxy != "" {
-		args = append(args, "--peer-proxy", self.PeerProxy)
-	}
-
-	spec := s.System.Spec(self, all) // also notes the address, so that clients can follow redirects
-	s.located.Store(self.Address != "")
-	s.addresses.Store(self.Name, self.Address)
-	spec.Args = append(args, s.args...)
-
-	// A rolling upgrade starts the previous release too, which would refuse the flag --open, but ignores the variable.
-	spec.Env = []string{"RAFTD_OPEN=true"}
-	if s.Token != "" {
-		spec.Env = []string{"RAFTD_TOKEN=" + s.Token}
-	}
-	return spec
-}
 
 // outcome implements the table of statuses in node/API.md.
 func outcome(op linearizability.Operation, status int, body []byte) linearizability.Outcome {
@@ -201,27 +177,6 @@ func (s *System) complete(op linearizability.Operation, reply *http.Response, re
 		result.Error = "the reply has status 404 but no Raft-Index header, so it does not prove that the key is missing"
 	default:
 		result.Version, _ = strconv.ParseUint(strings.Trim(reply.Header.Get("ETag"), `"`), 10, 64)
-	}
-}
-
-// Pace returns how long raftd needs on a busy machine to replace a lost leader, and to become ready after a start. Both are declared, so the
-// lab never raises a time limit for raftd.
-func (s *System) Pace() harness.Pace {
-	return harness.Pace{Election: 2 * time.Second, Recovery: servesWithin}
-}
-
-// servesWithin is the limit of "Availability" in node/API.md.
-const servesWithin = 4 * time.Second
-
-// Guarantees returns those of node/API.md. They assume the default timeouts, so only a cluster that the lab has started has them.
-func (s *System) Guarantees() *control.Guarantees {
-	if !s.isOwnCluster() {
-		return nil
-	}
-	return &control.Guarantees{
-		ServesWithin:         servesWithin,
-		NoticesSilenceWithin: 5 * time.Second,
-		ExpiresWithin:        time.Second,
 	}
 }
 

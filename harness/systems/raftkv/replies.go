@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -14,7 +13,8 @@ import (
 // situation is what decides whether an error is allowed for a request.
 type situation struct {
 	*http.Request
-	ownCluster   bool // the lab has started the nodes, with its own flags and token, and no proxy is in between
+	ownCluster   bool // the lab has started the nodes, with its own token, and no proxy is in between
+	redirects    bool // the nodes have --not-leader redirect
 	mayForgetKey bool // the cluster may have seen more idempotency keys than it remembers
 }
 
@@ -86,15 +86,8 @@ func errorOf(body []byte) (reply errorReply) {
 // rememberedKeys is the number of idempotency keys whose replies a cluster keeps.
 const rememberedKeys = 10_000
 
-// logFlag matches a flag that changes only the log of a node. A replay with such flags must keep its verdict.
-var logFlag = regexp.MustCompile(`--?log(-level)?[ =]\S+`)
-
-func changeOnlyLog(args []string) bool {
-	return strings.TrimSpace(logFlag.ReplaceAllString(strings.Join(args, " "), "")) == ""
-}
-
-// isOwnCluster reports whether the lab has started the nodes with the adapter's own timeouts and limits.
-func (s *System) isOwnCluster() bool { return s.located.Load() && s.hasOwnFlags }
+// isOwnCluster reports whether the lab has started the nodes, and so knows their flags.
+func (s *System) isOwnCluster() bool { return s.located.Load() }
 
 // countRequest notes a request, whose idempotency key may be empty.
 func (s *System) countRequest(idempotencyKey string) {
@@ -104,7 +97,8 @@ func (s *System) countRequest(idempotencyKey string) {
 }
 
 func (s *System) mayForgetKeys() bool {
-	return !s.isOwnCluster() || s.keyedRequests.Load() >= rememberedKeys/2 // a request may be counted only at its reply
+	remembersFew := strings.Contains(s.flags.value("lab-limits"), "sessions=")
+	return !s.isOwnCluster() || remembersFew || s.keyedRequests.Load() >= rememberedKeys/2 // a request may be counted only at its reply
 }
 
 // checkReply returns why node/API.md rules out a reply to a request for keys, or an empty string. It needs only the body of an error.
@@ -114,6 +108,7 @@ func (s *System) checkReply(reply *http.Response, body []byte) string {
 	}
 
 	in := situation{Request: reply.Request, ownCluster: s.isOwnCluster(), mayForgetKey: s.mayForgetKeys()}
+	in.redirects = s.flags.value("not-leader") == "redirect"
 	problem := in.problemOf(reply, body)
 	if problem == "" {
 		return ""
@@ -143,7 +138,7 @@ func (s situation) problemOf(reply *http.Response, body []byte) string {
 	case status == http.StatusNotModified:
 		return unless(s.getsKey() && s.Header.Get("If-None-Match") != "", notAllowed)
 	case status == http.StatusTemporaryRedirect:
-		return unless(s.URL.Query().Has("redirect") || s.isForeign(), notAllowed)
+		return unless(s.URL.Query().Has("redirect") || s.redirects || s.isForeign(), notAllowed)
 	}
 	return s.problemOfError(reply.StatusCode, errorOf(body))
 }

@@ -94,6 +94,12 @@ type Upgrader interface {
 	RunningBuild(ctx context.Context, node string) (b Build, program string, err error)
 }
 
+// FileProvider is a System whose nodes need files, such as certificates. Only virtual time provides them.
+type FileProvider interface {
+	// Files returns what the next process of a node finds, by path.
+	Files(node string) map[string][]byte
+}
+
 // KeyRemover is a System that can delete the keys of a run from a cluster that goes on running.
 type KeyRemover interface {
 	// RemoveKeys deletes all keys that begin with a prefix. After an error, the lab calls it again for another node.

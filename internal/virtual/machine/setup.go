@@ -42,6 +42,7 @@ type Setup struct {
 	StopAt time.Duration
 	// IgnoreFsync lets each fsync succeed without an effect on the disk.
 	IgnoreFsync bool
+	Hardware    Hardware
 
 	// Abort, if set, is called when the backend cannot continue the run.
 	Abort func()
@@ -52,6 +53,14 @@ type Setup struct {
 	// The backend sets these fields.
 	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
 	Trace Trace
+}
+
+// Hardware says how slow the disks and the network are for the whole run, without any fault. The zero value is fast.
+type Hardware struct {
+	SyncTime time.Duration // added to each fsync
+	Latency  time.Duration // mean of all links, in one direction
+	// Each connection carries so many bytes per second in each direction: between nodes, and between a client and a node.
+	Bandwidth, ClientBandwidth int
 }
 
 // ErrAborted is the cause with which Setup.Abort ends the context of a run. That is no interrupt by the user.

@@ -30,6 +30,7 @@ type Conn struct {
 	random        *rand.Rand
 	changed       *signal       // wakes Read and Write
 	late          time.Duration // how long ago a guest has sent what this end sends now
+	sentBy        time.Time     // when a connection with limited bandwidth has sent everything
 
 	held      []chunk // what this end has sent, and the Tap keeps
 	heldSince time.Time
@@ -166,7 +167,7 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 			continue
 		}
 
-		if size := min(n.buffer-c.peer.size, len(b)); size > 0 {
+		if size := min(c.limited(n.buffer)-c.peer.size, len(b)); size > 0 {
 			c.send(chunk{bytes: slices.Clone(b[:size])})
 			written += size
 			b = b[size:]

@@ -43,8 +43,15 @@ func (c *Conn) transmit(k chunk) {
 		return
 	}
 
+	if c.bandwidth() > 0 && len(k.bytes) > pieceMax {
+		for piece := range slices.Chunk(k.bytes, pieceMax) {
+			c.transmit(chunk{bytes: piece})
+		}
+		return
+	}
+
 	delay, lost := c.host.net.delay(c.out, c.random, len(k.bytes))
-	k.at = time.Now().Add(max(0, delay-c.late))
+	k.at = time.Now().Add(max(0, delay-c.late) + c.queue(len(k.bytes)))
 	k.lost = lost
 	k.waits = to.miss()
 	if !lost && to.unacknowledged.IsZero() {

@@ -43,6 +43,8 @@ type Network struct {
 	tap       *Tap   // may be nil
 
 	containers bool // see EndHostsAsContainers
+
+	bandwidth, clientBandwidth int // see LimitBandwidth
 }
 
 // New returns a network without hosts. Each connection holds `buffer` bytes in each direction.

@@ -52,7 +52,7 @@ func (n *Network) LimitBuffers(bytes int) {
 // capacity returns how many bytes the connection holds for the peer.
 func (c *Conn) capacity() int {
 	const unreadMax = 128 << 10 // the default of tcp_rmem, from which the buffer grows only while the program reads
-	all := cmp.Or(c.host.net.bufferMax, c.host.net.buffer)
+	all := c.limited(cmp.Or(c.host.net.bufferMax, c.host.net.buffer))
 	unsent := min(cmp.Or(c.options.SendBuffer, all), cmp.Or(c.options.UnsentMax, all))
 	return min(all, unsent+cmp.Or(c.peer.options.ReceiveBuffer, unreadMax))
 }
