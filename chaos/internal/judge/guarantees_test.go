@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
@@ -70,6 +71,30 @@ func TestEachConnectedNodeMustServe(t *testing.T) {
 			if got.Verdict != want {
 				t.Errorf("%s, %s: got %s (%s), want %s", name, backend, got.Verdict, got.Reason, want)
 			}
+		}
+	}
+}
+
+func TestEachElectionNeedsACause(t *testing.T) {
+	electing := func(second time.Duration) func(*record.Record) {
+		return func(r *record.Record) {
+			r.Observed.Terms = []monitoring.Term{{Term: 1}, {At: second * time.Second, Term: 2}}
+		}
+	}
+
+	for name, c := range map[string]struct {
+		run     *cluster
+		backend string
+		want    verdict.Verdict
+	}{
+		"there was no fault":        {healthy(t).with(electing(20)), "virtual", verdict.Fail},
+		"a machine may be busy":     {healthy(t).with(electing(20)), "docker", verdict.Pass},
+		"the leader was isolated":   {healthy(t).inject("partition n1").with(electing(11)), "virtual", verdict.Pass},
+		"only a follower was lost":  {healthy(t).inject("crash n3").with(electing(11)), "virtual", verdict.Fail},
+		"the leader was handed off": {healthy(t).inject("crash n1 signal=TERM").with(electing(11)), "virtual", verdict.Pass},
+	} {
+		if got := c.run.guaranteed(c.backend); got.Verdict != c.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Reason, c.want)
 		}
 	}
 }

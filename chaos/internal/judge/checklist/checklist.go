@@ -177,8 +177,8 @@ var all = []Check{
 			"leader, serves no write or no read, or refuses a command, or a follower is stuck"},
 	{Name: Guarantees, Class: Waiting, Excuse: Wrong,
 		Headline: "A node broke a documented guarantee of availability or expiry.",
-		FailsIf: "a node of raftd fails a request that its API guarantees, a key expires late, or the run " +
-			"has a liveness warning; in real time, the failures must last"},
+		FailsIf: "a node of raftd fails a request that its API guarantees, a key expires late, an election has no " +
+			"cause, or the run has a liveness warning; in real time, the failures must last, and single elections don't count"},
 	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: anomaly.Stalled,
 		Headline: "The nodes did not converge in time after the last heal.",
 		FailsIf:  "the nodes do not reach the same applied index in time after all faults are healed, even if clients are served"},

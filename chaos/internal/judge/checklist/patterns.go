@@ -74,12 +74,16 @@ func HeadlineOf(pattern linearizability.Pattern) string {
 	return cmp.Or(Headlines[pattern], plainPatterns[anyOrder], furtherPatterns[pattern])
 }
 
-// FailedRequest is the pattern of a request that a node had to serve.
-const FailedRequest linearizability.Pattern = "failed-request"
+// These are patterns of the check "guarantees".
+const (
+	FailedRequest    linearizability.Pattern = "failed-request"
+	NeedlessElection linearizability.Pattern = "needless-election"
+)
 
 // furtherPatterns are those of the checks "log order" and "guarantees". They are no part of the name of a finding.
 var furtherPatterns = map[linearizability.Pattern]string{
-	FailedRequest: "A request failed although the cluster was available.",
+	FailedRequest:    "A request failed although the cluster was available.",
+	NeedlessElection: "The cluster held an election that no fault had caused.",
 
 	linearizability.Pattern(linearizability.UniqueIndexes): "A write has two log indexes, or shares one with another write.",
 	linearizability.Pattern(linearizability.OneTerm):       "Two replies disagree about the terms in the log.",

@@ -2,6 +2,7 @@ package duty
 
 import (
 	"slices"
+	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/record"
@@ -17,6 +18,20 @@ import (
 func (m *Model) HadToServe(node string, during control.Interval) bool {
 	during.To++ // an operation may take no time
 	return !slices.ContainsFunc(m.relief[node], func(relief control.Interval) bool { return intervals.Overlap(relief, during) })
+}
+
+// MayElect reports whether a store with guarantees had a cause for an election at a time: no node had to serve, or the lab had asked for a
+// new leader.
+func (m *Model) MayElect(at time.Duration) bool {
+	moment := control.Interval{From: at, To: at + 1}
+	asked := m.Times(Commanded)
+	for _, f := range m.Handovers {
+		asked = append(asked, record.EffectOf(f).Interval)
+	}
+
+	wasAsked := slices.ContainsFunc(asked, func(during control.Interval) bool { return intervals.Overlap(m.withRecovery(during), moment) })
+	hadToServe := slices.ContainsFunc(m.rec.Nodes, func(node string) bool { return m.HadToServe(node, moment) })
+	return wasAsked || !hadToServe
 }
 
 // addGuarantees adds the causes that only guarantees have, and each node's time to recover from all causes.

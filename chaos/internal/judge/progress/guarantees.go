@@ -36,7 +36,7 @@ func Guarantees(rec *record.Record, model *duty.Model) check.Report {
 	owed := model.Load.Only(g.isOwed)
 	c := check.Passing(len(owed), fmt.Sprintf("%s at nodes that had been connected to a majority for %v",
 		humanize.Count(len(owed), "operation"), rec.Guarantees.ServesWithin))
-	breaches := slices.Concat(g.failures(owed), g.refusedHandovers(owed), g.lateExpiries(), g.anomalies())
+	breaches := slices.Concat(g.failures(owed), g.refusedHandovers(owed), g.lateExpiries(), g.needlessElections(), g.anomalies())
 	if len(breaches) == 0 {
 		return c
 	}
@@ -188,6 +188,23 @@ func (g *guarantees) refusedHandovers(owed duty.Load) (breaches []breach) {
 		if isRefused && op.Return-op.Call < heldMin {
 			breaches = append(breaches, g.failure(duty.Load{op}))
 		}
+	}
+	return breaches
+}
+
+// needlessElections returns the terms that began while the leader was connected to a majority. Patient clients would not notice them. In
+// real time, a busy machine can cause one.
+func (g *guarantees) needlessElections() (breaches []breach) {
+	terms := g.rec.Observed.Terms
+	for i := 1; i < len(terms) && g.isVirtual; i++ {
+		if g.model.MayElect(terms[i].At) {
+			continue
+		}
+
+		reason := fmt.Sprintf("term %d began at %v, although no fault had separated the leader from a majority for more than %v",
+			terms[i].Term, humanize.Duration(terms[i].At), g.rec.Guarantees.ServesWithin)
+		began := control.Interval{From: terms[i].At, To: terms[i].At}
+		breaches = append(breaches, breach{Interval: began, reason: reason, pattern: checklist.NeedlessElection})
 	}
 	return breaches
 }
