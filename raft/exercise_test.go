@@ -74,8 +74,8 @@ func TestTourHasAnExerciseForEachStep(t *testing.T) {
 		t.Errorf("the tour in README.md has %d steps, but this test has %d exercises", len(steps), len(exercises))
 	}
 	for _, e := range exercises {
-		if !strings.Contains(steps[e.step], e.text+": `"+e.name()+"`") {
-			t.Errorf("step %s in README.md must contain\n%s: `%s`\nbut it is\n%s", e.step, e.text, e.name(), steps[e.step])
+		if !strings.Contains(steps[e.step], e.text+". This breaks `"+e.name()+"`") {
+			t.Errorf("step %s in README.md must contain\n%s. This breaks `%s`\nbut it is\n%s", e.step, e.text, e.name(), steps[e.step])
 		}
 		if source, err := os.ReadFile(e.file); err != nil || strings.Count(string(source), e.old) != 1 {
 			t.Errorf("step %s: %q must occur exactly once in %s (%v)", e.step, e.old, e.file, err)
