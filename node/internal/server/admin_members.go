@@ -319,9 +319,11 @@ const identityTimeout = 2 * time.Second
 
 // identify asks a node about itself. identify returns a failure if the node belongs to another cluster.
 func (a *adminHandler) identify(ctx context.Context, address string, ours raft.ClusterID) (newcomer, *failure) {
-	if status := a.node.Status(); address == status.Address {
+	status := a.node.Status()
+	if address == status.Address {
 		return newcomer{status.ID, format.Latest, status.StateBytesMax}, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()
 	response, err := a.nodes.get(ctx, address, IdentityPath)
@@ -330,10 +332,12 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 		return newcomer{}, unavailable("peer_unreachable", "no response from %s: %v; check that the node is running and reachable from this node", address, err)
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
 	if err != nil {
 		return newcomer{}, unavailable("peer_unreachable", "the response from %s was truncated: %v; try again", address, err)
 	}
+
 	var identity Identity
 	err = json.Unmarshal(body, &identity)
 	id, idErr := strconv.ParseUint(identity.ID, 16, 64)
@@ -345,6 +349,7 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 	case err != nil || idErr != nil || id == 0 || response.StatusCode != http.StatusOK:
 		return newcomer{}, refuse(http.StatusBadRequest, "not_a_member", "the server at %s is not raftd (status %d)", address, response.StatusCode)
 	}
+
 	if identity.Cluster != "" && identity.Cluster != ours.String() {
 		return newcomer{}, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster (%s); a node started without --join bootstraps its own cluster; "+
 			"to add it, start it with an empty data directory and --join %s", address, identity.Cluster, ours, a.node.Status().Address)

@@ -180,7 +180,8 @@ func (h *Hub) dropOldestEntry() {
 	h.floor = old.index
 	h.bytes -= old.bytes
 	h.eachGroup(old.changes, func(g *group) {
-		if g.lost = old.index; len(g.entries) > 0 && g.entries[0] == old {
+		g.lost = old.index
+		if len(g.entries) > 0 && g.entries[0] == old {
 			g.entries[0], g.entries = nil, g.entries[1:]
 		}
 	})
