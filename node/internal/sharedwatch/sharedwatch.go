@@ -1,4 +1,4 @@
-// Package sharedwatch has what the client and the nodes must agree on about watches that share a stream. node/API.md describes the same.
+// Package sharedwatch has what the client and the nodes must agree on about watches that share a stream. openapi.json describes the same.
 //
 // The client names a stream and numbers its watches. Each watch still begins with its own GET /v1/watch, so it is admitted or refused like
 // any other. A node that has the stream adds the watch and replies 204. At any other node, the reply becomes a stream of this name. So no
