@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/driver"
 	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
@@ -74,6 +75,7 @@ func (s *diskSpace) run() {
 	every := time.NewTicker(diskCheckEvery)
 	defer every.Stop()
 	for s.node.lostFiles.Load() == nil {
+		audit.Ran(audit.DiskSpace)
 		s.check()
 		if s.node.lineage != nil {
 			_ = s.node.lineage.SaveStart() // Status.DiskErr has the error

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/driver"
 	"raftlab/node/internal/wal"
 )
@@ -18,6 +19,7 @@ type checkedStorage interface{ CheckFiles() error }
 
 // leaveIfFilesLost reports whether the files of the log are lost. Only Node.write may call it.
 func (n *Node) leaveIfFilesLost() bool {
+	audit.Ran(audit.LogFiles)
 	storage, ok := n.storage.(checkedStorage)
 	if !ok {
 		return false
@@ -97,6 +99,7 @@ func (m *snapshotManager) watchFiles() {
 			return
 		}
 
+		audit.Ran(audit.SnapshotFiles)
 		if m.node.lostFiles.Load() == nil {
 			m.replaceMissingSnapshot()
 			m.node.replaceMissingLineage()

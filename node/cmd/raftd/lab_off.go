@@ -3,8 +3,12 @@
 package main
 
 import (
+	"context"
 	"io"
 	"log/slog"
+
+	"raftlab/node"
+	"raftlab/node/internal/server"
 )
 
 // labBuild is true in builds with the tag lab, which support the flag --lab. In other builds, options.validate refuses --lab,
@@ -20,3 +24,7 @@ func parseLabLimits(string) (labLimits, error) { return labLimits{}, nil }
 func newLabDisk(options) disk { return nil }
 
 func (*hooks) useLab(labLimits, *slog.Logger) {}
+
+func (*hooks) auditBudgets(options, *node.Config) func(context.Context, *node.Node, *server.Server) {
+	return func(context.Context, *node.Node, *server.Server) {}
+}

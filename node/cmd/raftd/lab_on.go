@@ -3,11 +3,18 @@
 package main
 
 import (
+	"context"
 	"io"
 	"log/slog"
+	"runtime/debug"
 
+	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lab"
+	"raftlab/node/internal/lab/budgets"
+	"raftlab/node/internal/server"
+	"raftlab/node/internal/watch"
 )
 
 const labBuild = true
@@ -47,4 +54,37 @@ func (h *hooks) useLab(limits labLimits, logger *slog.Logger) {
 	h.machine = machine
 	h.clock = clock
 	h.handler = lab.Handler(clock, machine, &beforeLog, logger)
+}
+
+// auditBudgets gives the node a state machine that asserts its budgets. The returned function begins to take samples, until its
+// context ends.
+func (h *hooks) auditBudgets(o options, config *node.Config) func(context.Context, *node.Node, *server.Server) {
+	machine, isLab := h.machine.(*lab.Machine)
+	if !isLab {
+		return func(context.Context, *node.Node, *server.Server) {}
+	}
+
+	if o.heap > 0 {
+		debug.SetMemoryLimit(o.heap + lab.RecordedBytesMax) // the record of writes is no part of the node's budget
+	}
+	c := budgets.Config{
+		Node: *config, Limits: o.labLimits, Dir: o.data, Memory: int64(float64(o.heap) / heapShare),
+		LargeValues: int64(max(o.measuredLimits().bodies, kv.ValueBytesMax)),
+	}
+	if config.DiskReserve.Space != nil {
+		c.OptionalJobs = append(c.OptionalJobs, audit.DiskSpace)
+	}
+	if o.tokenSources.hasFiles() {
+		c.OptionalJobs = append(c.OptionalJobs, audit.TokenReload)
+	}
+	if o.tlsCert != "" {
+		c.OptionalJobs = append(c.OptionalJobs, audit.TLSReload)
+	}
+
+	auditor, audited := budgets.New(c, machine)
+	config.StateMachine = audited
+	audit.Start(auditor)
+	return func(ctx context.Context, n *node.Node, s *server.Server) {
+		go auditor.Run(ctx, n.Status, func() watch.Usage { return server.MeasureHub(s) })
+	}
 }

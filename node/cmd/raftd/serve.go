@@ -291,6 +291,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	config := o.nodeConfig(directory, hooks)
 	config.Transport, config.Logger, config.Timings = peers, logger, timings.node()
 	config.Raft.Trace = oncePerMinute(func(sentence string) { logger.Info(sentence) })
+	startAudit := hooks.auditBudgets(o, &config)
 	node, err := node.Start(config)
 	if err != nil {
 		return errors.Join(err, peers.Close())
@@ -322,6 +323,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 		}
 		joined <- err
 	}()
+	startAudit(joining, node, handler)
 	go join.findMembers(joining, node, peers)
 	err = waitForEnd(ctx, node, served, joined)
 	stopJoining()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/reload"
 	"raftlab/node/internal/server"
 )
@@ -33,7 +34,7 @@ func newInvalidFilesMetric() prometheus.Gauge {
 
 // watch reloads the files at the same times as server.TLS.Watch, until ctx ends.
 func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
-	if n.lists[0].file+n.lists[1].file+n.lists[2].file+n.rights.file == "" {
+	if !n.hasFiles() {
 		return
 	}
 	hangups := make(chan os.Signal, 1)
@@ -41,8 +42,13 @@ func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.L
 	defer signal.Stop(hangups)
 
 	for reload.Await(ctx, hangups) {
+		audit.Ran(audit.TokenReload)
 		n.reload(ctx, to, logger)
 	}
+}
+
+func (n nodeTokens) hasFiles() bool {
+	return n.lists[0].file+n.lists[1].file+n.lists[2].file+n.rights.file != ""
 }
 
 // reload reads the files again. An invalid file does not hold up the other files.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
@@ -94,6 +95,7 @@ type Driver struct {
 	comparison   comparison
 	confirmation confirmation // see oldcopy.go
 	acknowledged map[raft.ID]lineage.LogEnd
+	auditor      Auditor // nil except in raftd-lab
 }
 
 // New returns a Driver that continues from the persistent state in config.PersistentState.
@@ -115,6 +117,7 @@ func New(config Config) (*Driver, error) {
 	d.catchUp.appliedTerm = config.Applied.Term
 	d.sized = config.Memory.sizedMachine(config.Machine)
 	d.comparison.machine, _ = config.Machine.(StateComparer)
+	d.auditor, _ = config.Machine.(Auditor)
 	d.followMembers()
 	d.processReady()
 	config.Disk.DropPrefix(r.FirstIndex() - 1) // the previous process may have stopped before this step
@@ -126,6 +129,9 @@ func (d *Driver) Raft() *raft.Raft { return d.raft }
 
 // Tick tells the Driver that TickEvery has passed.
 func (d *Driver) Tick() {
+	if audit.Enabled && d.auditor != nil {
+		d.auditor.BeforeTick(d)
+	}
 	if d.contactTicks >= 0 {
 		d.contactTicks++
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/raft"
 )
 
@@ -38,6 +39,9 @@ func (d *Driver) refuseAbandoned(proposals []Proposal) []Proposal {
 // Propose proposes commands. While the leader's disk is busy, the Driver holds new commands, until the next tick at most. All
 // held commands share one append, one message to each follower and one fsync (thesis §10.2.2).
 func (d *Driver) Propose(proposals []Proposal) {
+	if audit.Enabled && d.auditor != nil {
+		d.auditor.BeforePropose(d, proposals)
+	}
 	d.held = append(d.held, proposals...)
 	if !d.diskBusy() {
 		d.proposeHeld()

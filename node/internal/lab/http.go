@@ -1,9 +1,10 @@
 package lab
 
 import (
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -56,7 +57,8 @@ func Handler(c *Clock, m *Machine, beforeLog *Failpoint, logger *slog.Logger) ht
 
 func reply(w http.ResponseWriter, document any) {
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(document) // fails only if the client has closed the connection
+	json.MarshalWrite(w, document) // in pieces, because the writes can be large; fails only if the client has closed the connection
+	io.WriteString(w, "\n")
 }
 
 // writesReply lists the writes in the log entries From to To, both included. Each index is a string in JSON, because JavaScript

@@ -19,6 +19,8 @@ type WriteRecorder struct {
 	last   raft.Index
 	writes []Write
 	bytes  int
+
+	memoryPeak int
 }
 
 // Write is a command that took effect.
@@ -30,8 +32,11 @@ type Write struct {
 	Value []byte // Put only
 }
 
-// recordedBytesMax is the largest total size of the recorded keys and values in bytes.
-const recordedBytesMax = 16 << 20
+// RecordedBytesMax is the largest total size of the recorded keys and values in bytes.
+const RecordedBytesMax = 16 << 20
+
+// writeBytes is about the memory of a Write, and of the rounding of its key and value.
+const writeBytes = 96
 
 // NewWriteRecorder returns a WriteRecorder that applies entries to s.
 func NewWriteRecorder(s *kv.Store) *WriteRecorder {
@@ -56,7 +61,8 @@ func (r *WriteRecorder) Apply(e raft.Entry) any {
 		r.writes = append(r.writes, w)
 		r.bytes += len(w.Key) + len(w.Value)
 	}
-	if r.bytes > recordedBytesMax {
+	r.memoryPeak = max(r.memoryPeak, r.bytes+cap(r.writes)*writeBytes)
+	for r.bytes > RecordedBytesMax {
 		r.dropOldest()
 	}
 	return applied
@@ -119,4 +125,11 @@ func (r *WriteRecorder) Writes() (writes []Write, before, last raft.Index) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clip(r.writes), r.before, r.last
+}
+
+// MemoryPeak returns the most memory that the record has needed, in bytes.
+func (r *WriteRecorder) MemoryPeak() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(r.memoryPeak)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/raft"
 )
 
@@ -188,6 +189,7 @@ func (a *adminHandler) serveBackup(x *exchange) *failure {
 	if x.r.Method == http.MethodHead {
 		return a.describeBackup(x, p)
 	}
+	audit.Want(x, &a.backups, 1, backupsMax)
 	if a.backups.Add(1) > backupsMax {
 		a.backups.Add(-1)
 		return tooMany("this node is already serving %d backups; retry later, or try another node", backupsMax)
@@ -294,6 +296,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 	if _, f := parseParameters(x.r); f != nil {
 		return f
 	}
+	audit.Want(x, &a.eventStreams, 1, eventStreamsMax)
 	if a.eventStreams.Add(1) > eventStreamsMax {
 		a.eventStreams.Add(-1)
 		return tooMany("%d clients are already subscribed to this node's events", eventStreamsMax)

@@ -6,17 +6,19 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 )
 
 // bodyBudget limits the memory for the large bodies of one kind of request.
 type bodyBudget struct {
-	memory  *semaphore.Weighted
-	waiting atomic.Int64 // requests that wait for memory
+	memory   *semaphore.Weighted
+	bytesMax int64
+	waiting  atomic.Int64 // requests that wait for memory
 }
 
 func newBodyBudget(bytes int) *bodyBudget {
-	return &bodyBudget{memory: semaphore.NewWeighted(int64(bytes))}
+	return &bodyBudget{memory: semaphore.NewWeighted(int64(bytes)), bytesMax: int64(bytes)}
 }
 
 // These match only the names of fields, because a quote inside a JSON string is escaped.
@@ -41,6 +43,7 @@ func (k *keyHandler) reserveMemory(x *exchange, p parameters) *failure {
 	if bytes < 0 {
 		bytes = kv.ValueBytesMax
 	}
+	audit.Want(x, x.bodies, bytes, x.bodies.bytesMax)
 	if !x.bodies.memory.TryAcquire(bytes) {
 		ctx, cancel := k.deadline(x, p)
 		defer cancel()

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/storage/vfs"
 )
 
@@ -61,6 +62,7 @@ type connection struct {
 
 func (c *connection) Close() error {
 	c.all.remove(c)
+	audit.End(c)
 	return c.TCPConn.Close()
 }
 
@@ -68,6 +70,7 @@ func (c *connection) Close() error {
 type connections struct {
 	max     int // 0: no limit
 	log     *slog.Logger
+	isMain  bool         // the connections are those of a Server, and not those of LimitConnections
 	crowded atomic.Int64 // number of connections above the limit
 
 	mu   sync.Mutex
@@ -130,6 +133,7 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 	}
 	conn := &connection{TCPConn: tcp, raw: raw, all: c}
 	conn.quiet.Store(time.Now().UnixNano())
+	audit.Want(conn, c, int64(c.streamsPer), int64(c.max)*int64(c.streamsPer))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.brief = c.max > 0 && c.load() >= c.persistentMax()
@@ -139,10 +143,12 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 		c.log.Warn("too many connections: rejecting new clients until one is idle; raise the open file limit (ulimit -n) or the memory limit", "limit", c.max)
 	}
 	c.open[conn] = true
+	c.auditAccepted(conn)
 	return conn, nil
 }
 
 func (c *connections) remove(conn *connection) {
+	audit.Release(conn, audit.Connections)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open[conn] && conn.over {
@@ -222,6 +228,7 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 		client.quiet.Store(time.Now().UnixNano())
 		client.countRead(+1) // for ever, so that each deadline takes effect at once: the new owner may also use TCPConn.WriteTo
 		c.remove(client)
+		audit.End(client)
 	}
 }
 

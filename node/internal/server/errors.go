@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	noLeader     = "no_leader"
-	memberTooOld = "member_too_old"
+	noLeader        = "no_leader"
+	memberTooOld    = "member_too_old"
+	tooManyRequests = "too_many_requests"
 )
 
 // A node that was removed from the cluster replies wasRemoved instead of noLeader, because it never finds a leader again and a

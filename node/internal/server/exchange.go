@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/raft"
 )
 
@@ -91,6 +92,7 @@ func (s *shared) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 
 // finish records the metrics and the log line of a request. If the handler has panicked, finish first replies with status 500.
 func (s *shared) finish(x *exchange, began time.Time) {
+	audit.End(x)
 	if p := recover(); p != nil {
 		if p == http.ErrAbortHandler {
 			panic(p)
@@ -164,7 +166,7 @@ func refuse(status int, code, format string, args ...any) *failure {
 
 // tooMany returns a failure with status 429, for a request that exceeds a limit of this node and had no effect.
 func tooMany(format string, args ...any) *failure {
-	return &failure{status: http.StatusTooManyRequests, code: "too_many_requests", message: fmt.Sprintf(format, args...), retry: true}
+	return &failure{status: http.StatusTooManyRequests, code: tooManyRequests, message: fmt.Sprintf(format, args...), retry: true}
 }
 
 // pending returns a failure with status 504, for a write that may have happened or may still happen.
@@ -220,6 +222,9 @@ func (s *shared) fail(x *exchange, f *failure) {
 		h.Set("Accept-Encoding", "identity") // RFC 9110 §12.5.3
 	}
 	x.failed = f.code
+	if f.code == tooManyRequests {
+		audit.Refused(x, f.code, f.message)
+	}
 	if f.status == http.StatusForbidden && f.code == "forbidden" {
 		s.log.Warn("rejected a request: its token lacks permission", "token", x.rights.name, "host", hostOf(x.r.RemoteAddr), "method", x.r.Method,
 			"route", x.route, "request_id", x.id)

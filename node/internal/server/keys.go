@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lockqueue"
 	"raftlab/raft"
@@ -23,7 +24,8 @@ type keyHandler struct {
 
 	uploads, renewals *bodyBudget // for large bodies; see keyHandler.budgetFor
 
-	batchedPuts *semaphore.Weighted // limits the running PUTs of all batches, each of which needs a goroutine as a connection does
+	batchedPuts    *semaphore.Weighted // limits the running PUTs of all batches, each of which needs a goroutine as a connection does
+	batchedPutsMax int64
 
 	waiting    atomic.Int64 // 1 for each watch, and readWeight for each read that waits for min_index
 	waitingMax int64
@@ -41,6 +43,7 @@ type keyHandler struct {
 func newKeyHandler(common *shared, c Config) keyHandler {
 	connections := cmp.Or(c.ConnectionsMax, 1<<16)
 	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
+	batchedPuts := int64(max(min(connections, c.InFlightMax)/2, batchPutsMax))
 	watches := max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection)
 	if c.WatchesMax > 0 {
 		watches = min(watches, int64(c.WatchesMax))
@@ -48,8 +51,8 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 	return keyHandler{
 		shared: common, inFlightMax: int64(c.InFlightMax),
 		uploads: newBodyBudget(c.LargeValuesMax), renewals: newBodyBudget(kv.ValueBytesMax),
-		batchedPuts: semaphore.NewWeighted(int64(max(min(connections, c.InFlightMax)/2, batchPutsMax))),
-		waitingMax:  watches, readWeight: min(watches, int64(c.WatchesPerConnection)),
+		batchedPuts: semaphore.NewWeighted(batchedPuts), batchedPutsMax: batchedPuts,
+		waitingMax: watches, readWeight: min(watches, int64(c.WatchesPerConnection)),
 		values: replies(), lists: replies(), results: replies(),
 		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
 		streams: &sharedStreams{byName: map[streamName]*watchSet{}},
@@ -89,6 +92,7 @@ func (k *keyHandler) admit(x *exchange) bool {
 		k.fail(x, refusal(node.ErrStopped))
 		return false
 	}
+	audit.Want(x, &k.inFlight, 1, k.inFlightMax)
 	if k.inFlight.Add(1) > k.inFlightMax {
 		k.inFlight.Add(-1)
 		k.fail(x, tooMany("too many requests are in flight on this node; slow down and try again"))
@@ -105,6 +109,7 @@ func (k *keyHandler) release(x *exchange) {
 }
 
 func (k *keyHandler) releaseBody(x *exchange) {
+	audit.Release(x, audit.Bodies)
 	if x.reserved > 0 {
 		x.bodies.memory.Release(x.reserved)
 		x.reserved = 0
@@ -132,12 +137,18 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 	ctx, cancel := k.deadline(x, p)
 	defer cancel()
 	if !p.stale {
-		if _, err := k.node.ReadIndex(ctx); err != nil {
+		if x.r.Method == http.MethodGet { // a request with a body has left the limit while it was read
+			audit.Hold(x, audit.Reads, 1, k.inFlightMax)
+		}
+		_, err := k.node.ReadIndex(ctx)
+		audit.Release(x, audit.Reads)
+		if err != nil {
 			return false, readFailed(err)
 		}
 	}
 	if p.minIndex > 0 {
 		if p.minIndex > k.store.Applied() { // the read must not keep out the write that it waits for
+			audit.Want(x, &k.waiting, k.readWeight, k.waitingMax)
 			if !k.beginWaiting(k.readWeight) {
 				return false, turnAway(x, "too many reads are waiting for min_index on this node; retry, or try another node")
 			}
@@ -225,6 +236,7 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 
 // sendValue sends a large value. Once the key has another value, only the reply keeps the old one in memory, and must pay for it.
 func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
+	audit.Want(x, k.values, k.values.charge(len(item.Value)), k.values.bytesMax)
 	k.sendReply(x, http.StatusOK, servedType(item), item.Value, func() bool {
 		now, _, _ := k.store.Get(key)
 		return now.ModIndex == item.ModIndex || x.reply.tryReserve(k.values, len(item.Value))

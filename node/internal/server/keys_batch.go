@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/putbatch"
 )
 
@@ -61,6 +62,7 @@ func (s *Server) runBatch(x *exchange, p parameters, body []byte) (status int, e
 	defer k.inFlight.Add(1)
 
 	putsMax := int64(min(bytes.Count(body, []byte("{")), batchPutsMax))
+	audit.Want(x, k.batchedPuts, putsMax, k.batchedPutsMax)
 	if !k.batchedPuts.TryAcquire(putsMax) {
 		ctx, cancel := k.deadline(x, p)
 		err := k.batchedPuts.Acquire(ctx, putsMax)
@@ -162,6 +164,7 @@ func (s *Server) servePut(whole *exchange, p parameters, put *putbatch.Put, repl
 	reply.header = http.Header{}
 	x := &exchange{ResponseWriter: reply, r: r, id: whole.id, route: "none", rights: whole.rights, conn: whole.conn}
 	defer s.finish(x, time.Now())
+	audit.Hold(x, audit.BatchedPuts, 1, s.keys.batchedPutsMax)
 	s.system.ServeHTTP(x, r)
 	reply.index, _ = strconv.ParseUint(reply.header.Get("Raft-Index"), 10, 64)
 	x.writes = false // the client has no reply yet; see writeDeadline

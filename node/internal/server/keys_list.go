@@ -6,6 +6,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 	changes "raftlab/node/internal/watch"
 	"raftlab/raft"
@@ -67,6 +68,7 @@ func (k *keyHandler) reservePage(x *exchange, p parameters, read func() (listPag
 		}
 
 		size := listSize(page.entries, p.values)
+		audit.Want(x, k.lists, k.lists.charge(size), k.lists.bytesMax)
 		if x.reply.covers(size) || x.reply.tryReserve(k.lists, size) {
 			return page, nil
 		}

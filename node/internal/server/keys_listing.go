@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lockqueue"
 	changes "raftlab/node/internal/watch"
@@ -137,6 +138,7 @@ func (k *keyHandler) viewAt(x *exchange, p parameters, cursor listingCursor) (vi
 	size, err := strconv.Atoi(x.r.Header.Get(headerTreeSize))
 	isSameTree := err == nil && view.Current().Count(p.prefix, "", "") == size && view.AsOf(p.at, kv.NewVersions()).Count(p.prefix, "", "") == size
 	if !isSameTree {
+		audit.ListChanged(p.at)
 		return view, 0, listChanged(p)
 	}
 	return view.Current(), view.At.Index, nil

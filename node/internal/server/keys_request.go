@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
@@ -106,6 +107,7 @@ func (k *keyHandler) readValue(x *exchange, p parameters) ([]byte, *failure) {
 		value.Grow(int(x.reserved-n) + bytes.MinRead)
 		n, err = k.readAtPace(x, value, body)
 		n += largeValue
+		audit.Hold(x, audit.Bodies, int64(value.Len()), k.uploads.bytesMax+k.renewals.bytesMax)
 	}
 	if err == nil && length >= 0 && n != length {
 		err = io.ErrUnexpectedEOF

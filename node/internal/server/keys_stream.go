@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/sharedwatch"
 	changes "raftlab/node/internal/watch"
 )
@@ -87,7 +88,10 @@ func (w flushingWriter) Write(b []byte) (int, error) {
 
 // detach runs the stream in the background. `taken` is s.conn, or TLS above it.
 func (s *stream) detach(taken net.Conn) {
+	audit.Want(s, s.conn.all, 1, 0)
+	audit.Follow(s, func() bool { return s.outlivesClient() })
 	if !s.conn.all.addStream(s.conn) {
+		audit.End(s)
 		s.close()
 		taken.Close()
 		return
@@ -100,6 +104,7 @@ func (s *stream) detach(taken net.Conn) {
 		s.abandon()
 	}()
 	go func() {
+		defer audit.End(s)
 		defer s.conn.all.removeStream(s.conn)
 		defer s.close()
 		if err := s.run(); err != io.EOF {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/sharedwatch"
 	changes "raftlab/node/internal/watch"
 )
@@ -29,6 +30,8 @@ type streamedWatch struct {
 // newWatch opens a watch that beginWaiting has counted. The watch ends with the right of its caller.
 func (k *keyHandler) newWatch(r *http.Request, request changes.Request, progress time.Duration) *streamedWatch {
 	w := &streamedWatch{progress: progress}
+	audit.Want(w, &k.waiting, 1, k.waitingMax) // takes over from the request
+	audit.Hold(w, audit.Watches, 1, k.waitingMax)
 	request.Cluster = k.node.Status().Cluster
 	request.Wake = w.wake
 	w.watcher = k.hub.Watch(request)
@@ -39,7 +42,9 @@ func (k *keyHandler) newWatch(r *http.Request, request changes.Request, progress
 		release()
 		w.quiet.Stop()
 		w.watcher.Close()
+		audit.Release(w, audit.Watches)
 		k.waiting.Add(-1)
+		audit.End(w)
 	}
 	return w
 }
@@ -213,6 +218,7 @@ func (k *keyHandler) endWatches(x *exchange) *failure {
 	for _, number := range numbers {
 		w := k.streams.find(streamName{x.rights.name, name}, number)
 		if w != nil {
+			audit.Follow(w, func() bool { return w.set.Load().isResting() })
 			w.watcher.End("deleted")
 		}
 	}

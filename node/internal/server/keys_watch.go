@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/lockqueue"
 	"raftlab/node/internal/sharedwatch"
 	changes "raftlab/node/internal/watch"
@@ -38,9 +39,13 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 		return f
 	}
 	optional := x.r.Header.Get(lockqueue.HeaderOptional) == "true"
+	if optional {
+		audit.Want(x, &k.waiting, 1, k.waitingMax/4)
+	}
 	if optional && k.waiting.Load() > k.waitingMax/4 {
 		return turnAway(x, "this node is reserving its remaining watches for clients that need them")
 	}
+	audit.Want(x, &k.waiting, 1, k.waitingMax)
 	if !k.beginWaiting(1) {
 		k.metrics.watchesRefused.Inc()
 		k.log.Warn("refused a watch: too many are open; raise the open file limit (ulimit -n) or the memory limit", "limit", k.waitingMax)

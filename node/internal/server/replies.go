@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 )
 
 // A large reply needs memory and a connection until its client has read it. Each kind of large reply has a replyBudget, so that slow
@@ -69,6 +70,7 @@ func (r *reservation) tryReserve(b *replyBudget, size int) bool {
 
 // reserveReply waits for the memory of a reply. The request first gives back what it has, or two requests could wait for each other.
 func (k *keyHandler) reserveReply(x *exchange, p parameters, b *replyBudget, size int) *failure {
+	audit.Want(x, b, b.charge(size), b.bytesMax)
 	if x.reply.tryReserve(b, size) {
 		return nil
 	}
@@ -96,6 +98,7 @@ func (b *replyBudget) await(ctx context.Context, bytes int64) bool {
 // admitBuild refuses a request before the node spends time on its large reply, if the budget has no place or the client has given up. An
 // overloaded node finds many such requests in its backlog, and would never catch up if it built their replies.
 func (b *replyBudget) admitBuild(x *exchange) *failure {
+	audit.Want(x, b, b.bytesMin, b.bytesMax)
 	if b.requests.Load() >= b.requestsMax {
 		return turnAway(x, tooManyReplies)
 	}
@@ -126,6 +129,9 @@ func (k *keyHandler) sendBuiltWithStatus(x *exchange, b *replyBudget, status int
 		k.sendBody(x, status, typeJSON, body)
 		return
 	}
+	audit.Want(x, b, b.charge(len(body)), b.bytesMax)
+	audit.Hold(x, audit.Replies, min(int64(len(body)), b.bytesMax), (k.lists.bytesMax+k.results.bytesMax)*3/2)
+
 	// A reservation is an estimate, without field names and perhaps without base64, and it cannot grow while other requests wait.
 	fits := x.reply.tryReserve(b, len(body)) || int64(len(body)) <= x.reply.bytes*3/2
 	if fits {

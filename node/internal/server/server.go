@@ -20,6 +20,7 @@ import (
 
 	"raftlab/internal/live"
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/clock"
 	"raftlab/node/internal/format"
 	"raftlab/node/internal/kv"
@@ -188,6 +189,7 @@ func New(c Config) (*Server, error) {
 		health:      healthHandler{shared: common},
 		page:        pageHandler{shared: common, peerStats: c.PeerStats},
 	}
+	s.connections.isMain = true
 	s.connections.streamsPer = c.WatchesPerConnection
 	s.page.watcher = live.Watch(liveSource{&s.page})
 	var err error
@@ -202,9 +204,9 @@ func New(c Config) (*Server, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stopBackground = stop
 	s.background.Go(func() { s.serving.run(ctx, c.Node) })
-	s.every(ctx, upkeep.Every, s.keepUp(ctx, c.RetryWindow))
-	s.every(ctx, upkeep.Every, s.guardWatches())
-	s.every(ctx, changes.ExpireEvery, func(time.Time) { s.hub.Expire() })
+	s.every(ctx, audit.Upkeep, upkeep.Every, s.keepUp(ctx, c.RetryWindow))
+	s.every(ctx, audit.WatchGuard, upkeep.Every, s.guardWatches())
+	s.every(ctx, audit.OldValues, changes.ExpireEvery, func(time.Time) { s.hub.Expire() })
 	return s, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/wal"
 	"raftlab/raft"
 )
@@ -42,6 +43,7 @@ type probeResult struct {
 func (s *serving) run(ctx context.Context, n Node) {
 	var result probeResult
 	for {
+		audit.Ran(audit.SelfCheck)
 		delay := probeRetryDelay
 		result.err = n.Probe(ctx)
 		if result.err == nil {

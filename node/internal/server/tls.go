@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/reload"
 )
 
@@ -200,6 +201,7 @@ func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.
 			return
 		}
 
+		audit.Ran(audit.TLSReload)
 		changed, err := t.Reload()
 		if err != nil {
 			logger.Error("cannot load the new certificates; keeping the old certificate, but an invalid file's CAs only for "+reload.Grace.String(), "error", err)

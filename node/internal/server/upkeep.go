@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/audit"
 	"raftlab/node/internal/upkeep"
 	"raftlab/raft"
 )
@@ -19,7 +20,7 @@ const (
 )
 
 // every calls do after each interval, until Close.
-func (s *Server) every(ctx context.Context, interval time.Duration, do func(now time.Time)) {
+func (s *Server) every(ctx context.Context, job audit.Job, interval time.Duration, do func(now time.Time)) {
 	s.background.Go(func() {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
@@ -28,6 +29,7 @@ func (s *Server) every(ctx context.Context, interval time.Duration, do func(now 
 			case <-ctx.Done():
 				return
 			case <-ticker.C:
+				audit.Ran(job)
 				do(time.Now())
 			}
 		}
@@ -50,6 +52,7 @@ func (s *Server) keepUp(ctx context.Context, retryWindow time.Duration) func(tim
 	}
 	return func(time.Time) {
 		for command, more := keeper.Next(); command != nil; command, more = keeper.Next() {
+			audit.Ran(audit.Upkeep) // under load, this loop goes on for long
 			// The timeout is short, because this node may lead again while a command of its former term still waits.
 			limited, cancel := context.WithTimeout(ctx, time.Second)
 			_, err := s.node.Node.Propose(limited, command) // not held: the next leader decides for itself

@@ -1,0 +1,6 @@
+//go:build lab
+
+package audit
+
+// Enabled is true in raftd-lab.
+const Enabled = true
