@@ -192,6 +192,7 @@ func (g *guest) start() (err error) {
 	}
 
 	g.process.Halted = g.k.setup.Halted
+	g.process.BeforeExit = g.addCoverage
 	g.process.LoopAfter = g.loopAfter()
 	defer close(g.running)
 	return g.process.Await()
@@ -278,6 +279,11 @@ func (g *guest) failedItself(exit int) bool {
 	return exit != 0 && exit < 128
 }
 
+func (g *guest) addCoverage() {
+	err := g.k.covered.Add(g.process)
+	g.k.unread = cmp.Or(g.k.unread, err)
+}
+
 // endProcess ends the real process, and logs what its runtime has printed. It wakes no goroutine of the lab.
 func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 	if g.process == nil {
@@ -287,8 +293,7 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 	end := supervisor.Stop
 	if g.machine.Container == nil {
 		end = (*overlay.Process).End
-		err := g.k.covered.Add(g.process)
-		g.k.unread = cmp.Or(g.k.unread, err)
+		g.addCoverage()
 	}
 	exit, printed = end(g.process, signal)
 	printed, stack, hasExited := bytes.Cut(printed, []byte(wire.ExitMark))

@@ -23,7 +23,7 @@ type block struct {
 	reached bool
 }
 
-// Add adds the blocks that a process has executed. A process that has ended by itself has no memory any more, and adds none.
+// Add adds the blocks that a process has executed. A process that has ended has no memory any more, and adds none; see Process.BeforeExit.
 func (c *Coverage) Add(p *Process) error {
 	if p.CountersSize == 0 {
 		return nil

@@ -43,6 +43,8 @@ type Process struct {
 	Signaled bool
 	// Halted, if set, reports whether the run must end now. Await then waits only until the process has computed for a second.
 	Halted func() bool
+	// BeforeExit, if set, is called when a program with coverage counters is about to exit by itself.
+	BeforeExit func()
 	// LoopAfter, if not zero, limits Computing.
 	LoopAfter time.Duration
 	// Computing is the CPU time that the process has used while virtual time stood still, and InSecond that in the present second of

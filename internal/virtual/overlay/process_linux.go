@@ -118,7 +118,12 @@ func memoryFile(size int) (*os.File, error) {
 func (p *Process) Await() error {
 	var last, now syscall.Timeval // real, while package time is virtual for the caller
 	for waited := time.Duration(0); waited < patience; {
-		switch n, err := pass(syscall.SYS_READ, p.bell); {
+		switch n, bell, err := pass(syscall.SYS_READ, p.bell); {
+		case n == 1 && bell == wire.ExitBell:
+			if p.BeforeExit != nil {
+				p.BeforeExit()
+			}
+			pass(syscall.SYS_WRITE, p.ring)
 		case n == 1:
 			return nil
 		case err == syscall.EAGAIN || err == syscall.EINTR:
@@ -195,10 +200,9 @@ func (p *Process) loops() bool { return p.LoopAfter > 0 && p.Computing >= p.Loop
 
 // pass reads or writes one byte. It does not tell the scheduler, which would start another thread during most turns. No other goroutine of
 // the run may use that time anyway, and the signal with which Go preempts a goroutine interrupts a long wait.
-func pass(trap uintptr, fd int) (uintptr, syscall.Errno) {
-	var b byte
-	n, _, err := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b)), 1)
-	return n, err
+func pass(trap uintptr, fd int) (n uintptr, b byte, err syscall.Errno) {
+	n, _, err = syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b)), 1)
+	return n, b, err
 }
 
 // End sends a signal that ends the process, unless it has ended. It returns the exit code, and what the runtime has printed: a panic, or after

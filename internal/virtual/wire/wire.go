@@ -8,8 +8,11 @@ package wire
 // The file descriptors in the program. The bells are separate, because a read from a socket also wakes a process that waits at its other end.
 const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
+// ExitBell is the byte with which a program that has coverage counters rings just before it exits. Any other byte ends a turn.
+const ExitBell = 'x'
+
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0006
+const Version = 0x7261_6674_6c61_0007
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"

@@ -7,6 +7,7 @@ package labguest
 
 import (
 	"internal/poll"
+	"internal/runtime/exithook"
 	"math"
 	"runtime"
 	"strings"
@@ -42,6 +43,9 @@ func start() {
 	page.Version, page.Counters, page.CountersSize = ^wire.Version, uint64(from), uint64(to-from)
 	runtime.LabAddress, runtime.LabStall = uint32(page.Address), stall
 	runtime.LabExit = printCaller
+	if page.CountersSize > 0 {
+		exithook.Add(exithook.Hook{F: showCounters, RunOnFailure: true})
+	}
 	syscall.LabHook, poll.Lab = call, poller{}
 	realUser, _ = kernel(syscall.SYS_GETEUID)
 	kernel(syscall.SYS_UMASK, 0o022)
@@ -55,6 +59,12 @@ func printCaller() {
 	stack := make([]byte, 16<<10)
 	length := runtime.Stack(stack, false)
 	print(wire.ExitMark, string(stack[:length]))
+}
+
+// showCounters waits until the lab has read which code has run. The turn goes on.
+func showCounters() {
+	bell = wire.ExitBell
+	ring()
 }
 
 func refuseToStart() {
