@@ -6,6 +6,7 @@ BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
 S       ?=
+COVER   ?=
 TESTFLAGS ?=
 GOBUILD := GOGC=400 go build -ldflags=-s
 # The agent has its own entry point: see internal/backend/hiddenenv.
@@ -54,10 +55,14 @@ build: lab ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-
 	$(GOBUILD) -o bin/raftd ./node/cmd/raftd
 	$(GOBUILD) -tags lab -o bin/raftd-lab ./node/cmd/raftd
 
+# With COVER=1, make chaos records which statements of raft/ and node/ have run. The Go client and the simulator run in the lab itself.
+COVERED := -cover -coverpkg=./raft/...,./node/...,./chaos/cmd/raftlab
+COVER_ENV := mkdir -p runs/coverage && GOCOVERDIR="$$PWD/runs/coverage"
+
 # The lab itself compiles the raftd that it tests, and builds its image.
 lab:
 	@echo "compiling bin/raftlab; the first time takes a few minutes"
-	@$(STILL_COMPILING) $(GOBUILD) -o bin/raftlab ./chaos/cmd/raftlab
+	@$(STILL_COMPILING) $(GOBUILD) $(if $(COVER),$(COVERED)) -o bin/raftlab ./chaos/cmd/raftlab
 
 # An installed raftlab embeds the Linux node binaries, so that it needs neither Go nor this source.
 PREFIX  ?= /usr/local
@@ -189,7 +194,7 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 # Without S, this runs the suite in chaos/internal/commands/runcmd/suite.go. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
 chaos: no-table lab ## run clusters under faults, and write runs/table.html and runs/junit.xml: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
-	@bin/raftlab run $(if $(S),$(S) --sim-seeds 500,--suite all) $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
+	@$(if $(COVER),$(COVER_ENV)) bin/raftlab run $(if $(S),$(S) --sim-seeds 500,--suite all) $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
 
 # A failed build must not leave the results of an earlier PASS behind.
 no-table:

@@ -230,6 +230,9 @@ func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
 	if backend != "virtual" {
 		r.PorcupineSteps = porcupineSteps
 	}
+	if backend == "virtual" && os.Getenv("GOCOVERDIR") != "" { // this raftlab counts its own statements; see COVER in the Makefile
+		r.Cover = true
+	}
 	if row.smallLimits {
 		r.NodeArgs = strings.TrimSpace(r.NodeArgs + " --lab-limits=sessions=40,backlog=4096")
 	}

@@ -1,7 +1,9 @@
 package virtual
 
 import (
+	"flag"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,16 +27,56 @@ func filesOf(t *testing.T, pattern string) string {
 	return all.String()
 }
 
+// `make test-all` sets these, so that the rows run only once.
+var (
+	suiteRuns = flag.String("suite-runs", "", "check this `directory` of make chaos SEED=1 COVER=1, and run no row")
+	suiteLog  = flag.String("suite-log", "", "the `file` with the output of that make chaos")
+)
+
+// runCoveredSuite does what `make chaos SEED=1 COVER=1` does, without the rows in real time.
+func runCoveredSuite(t *testing.T) (out, said string) {
+	out = t.TempDir()
+	lab := filepath.Join(t.TempDir(), "raftlab")
+	built, err := testenv.Build(lab, "raftlab/chaos/cmd/raftlab", "-cover", "-coverpkg", "raftlab/raft/...,raftlab/node/...,raftlab/chaos/cmd/raftlab").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, built)
+	}
+	err = os.Mkdir(out+"/coverage", 0o755)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, part := range []string{"simulator", "virtual"} { // the last one leaves its table
+		command := exec.CommandContext(t.Context(), lab, "run", "--suite", part, "--seed", "1", "--parallel", "0", "--out", out)
+		command.Env = append(command.Environ(), "GOCOVERDIR="+out+"/coverage")
+		output, err := command.CombinedOutput()
+		if err != nil {
+			t.Errorf("--suite %s: %v\n%s", part, err, output)
+		}
+		said += string(output)
+	}
+	return out, said
+}
+
 func TestTheVirtualPartOfMakeChaos(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	var said strings.Builder
-	out := t.TempDir()
-	code := run(t, []string{"run", "--suite", "virtual", "--seed", "1", "--parallel", "0", "--out", out}, &said)
+	out, said := *suiteRuns, filesOf(t, *suiteLog)
+	if out == "" {
+		out, said = runCoveredSuite(t)
+	}
 
-	t.Run("passes, and sends each route that routes.go does not list", func(t *testing.T) {
-		if code != verdict.ExitPass || strings.Contains(said.String(), "not covered") {
-			t.Errorf("exit code %d:\n%s", code, &said)
+	t.Run("executes half of each file, with the simulator", func(t *testing.T) {
+		files := coverageOf(t, out)
+		t.Log(files.summary())
+		for _, problem := range files.problems(filesOf(t, unreachedList), testExists) {
+			t.Error(problem)
+		}
+	})
+
+	t.Run("sends each route that routes.go does not list", func(t *testing.T) {
+		if !strings.Contains(said, "PASS ") || strings.Contains(said, "not covered") {
+			t.Error(said)
 		}
 		if !strings.Contains(filesOf(t, out+"/table.html"), "<code>GET /robots.txt</code>") {
 			t.Error("the page lacks a route that no row sends")
