@@ -78,7 +78,7 @@ func All() []Workload {
 // Find returns the workload with that name.
 func Find(name string) (Workload, error) {
 	var names []string
-	for _, w := range append(All(), Counters, trees) {
+	for _, w := range append(All(), Counters, trees, mixedRoles) {
 		if w.Name == name {
 			return w, nil
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"raftlab/internal/history/calls"
 	"raftlab/internal/history/models"
@@ -55,6 +56,8 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 		return []Checker{acrossKeys("the past does not change", versions, calls.ReadAt)}, nil
 	case "trees":
 		return []Checker{acrossKeys("each reply fits its log index", trees, calls.Query)}, nil
+	case "mixed":
+		return []Checker{onlyRegisters(first)}, nil
 	case "ids":
 		return []Checker{perKey("ids are unique", idKey, "generate")}, nil
 	case "bank":
@@ -63,6 +66,15 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 		return transactionCheckers(o)
 	}
 	return nil, fmt.Errorf("%w %q", errNoCheckers, workload)
+}
+
+// onlyRegisters returns a checker that leaves out all operations but those on registers.
+func onlyRegisters(c Checker) Checker {
+	functions := kinds{linearizability.Get, linearizability.Put, linearizability.Delete, linearizability.CAS}
+	isOther := func(op linearizability.Operation) bool { return !slices.Contains(functions, op.Kind) }
+	return Checker{c.Name, func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
+		return c.Check(ctx, slices.DeleteFunc(slices.Clone(ops), isOther))
+	}}
 }
 
 var errNoCheckers = errors.New("raftlab has no checkers for the workload")

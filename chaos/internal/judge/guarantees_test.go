@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -71,6 +72,36 @@ func TestEachConnectedNodeMustServe(t *testing.T) {
 			if got.Verdict != want {
 				t.Errorf("%s, %s: got %s (%s), want %s", name, backend, got.Verdict, got.Reason, want)
 			}
+		}
+	}
+}
+
+func TestAPatientClientIsOwedWhatItWaitedFor(t *testing.T) {
+	// The client knows all nodes. Its first read from second 11 on fails at this time.
+	givingUp := func(second time.Duration, marks linearizability.Marks) func(*record.Record) {
+		return func(r *record.Record) {
+			r.OperationTimeout = time.Minute
+			ops := r.History.Operations
+			i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Call >= 11*time.Second && op.Kind == linearizability.Get })
+			ops[i].Result = linearizability.Result{Outcome: linearizability.Failed, Marks: marks}
+			ops[i].Return = second * time.Second
+		}
+	}
+	patient := linearizability.Marks{AnyNode: true}
+	hasty := linearizability.Marks{AnyNode: true, NoReply: true}
+
+	for name, c := range map[string]struct {
+		run  *cluster
+		want verdict.Verdict
+	}{
+		"it gives up soon after an election": {healthy(t).inject("partition n1").with(givingUp(20, patient)), verdict.Pass},
+		"it waits long after an election":    {healthy(t).inject("partition n1").with(givingUp(49, patient)), verdict.Fail},
+		"a follower is lost":                 {healthy(t).inject("partition n3").with(givingUp(20, patient)), verdict.Fail},
+		"it has tried only that follower":    {healthy(t).inject("partition n3").with(givingUp(12, hasty)), verdict.Pass},
+		"it is hasty without a fault":        {healthy(t).with(givingUp(12, hasty)), verdict.Fail},
+	} {
+		if got := c.run.guaranteed("virtual"); got.Verdict != c.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Reason, c.want)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (in Invocation) unusualFlags() (flags []*pflag.Flag) {
 	load := in.standardLoad(in.schedule)
 	standard := map[string]string{ // the defaults that depend on the scenario, the backend or the system
 		"clients": fmt.Sprint(load.Clients), "keys": fmt.Sprint(load.Keys), "rate": fmt.Sprint(load.Rate),
-		"at-leader": fmt.Sprint(load.AtLeaderOf(in.Clients)),
+		"at-leader": fmt.Sprint(load.AtLeaderOf(in.Clients)), "operation-timeout": in.standardTimeout().String(),
 	}
 	standard["value-size"] = (*size)(&load.ValueSize).String()
 	if in.schedule.Workload != "" {

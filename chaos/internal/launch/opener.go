@@ -7,6 +7,7 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/harness/deployment"
+	"raftlab/internal/harness/mixed"
 )
 
 // opener makes the harness.System of a run from its adapter. Each call returns a new one, so a check can open a system and ask it
@@ -19,6 +20,7 @@ type opener struct {
 
 	// Only for raftd.
 	deployment deployment.Deployment
+	mixed      mixed.Application
 	nodeArgs   string
 	token      string      // content of --token-file
 	lacksLab   func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
@@ -44,6 +46,7 @@ func (o opener) openAdapter(image, binary string) harness.System {
 		if o.adapterAddsArgs() {
 			options.Args = strings.Fields(o.nodeArgs)
 			options.Deployment = o.deployment
+			options.Mixed = o.mixed
 		}
 		return raftkv.New(options)
 	}

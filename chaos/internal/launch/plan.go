@@ -127,8 +127,8 @@ func Resolve(r Request) (_ *Plan, err error) {
 		return nil, err
 	}
 
-	deploy := func() error { return p.deploy(seed) }
-	for _, step := range []func() error{p.findSystem, p.findPrograms, deploy, p.resolveBackend, p.checkClients} {
+	draw := func() error { return p.draw(seed) }
+	for _, step := range []func() error{p.findSystem, p.findPrograms, draw, p.resolveBackend, p.checkClients} {
 		if err := step(); err != nil {
 			return nil, err
 		}

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/harness/mixed"
 )
 
 // This file completes a request from its schedule file or its scenario.
@@ -66,15 +67,17 @@ func (r *Request) parseSchedule(file io.Reader) (schedule.Schedule, error) {
 
 // completeLoad takes from the schedule file or the scenario those values of the load that the request leaves open.
 func (r *Request) completeLoad(s schedule.Schedule) {
+	if !r.ExactWorkload {
+		r.Workload = cmp.Or(s.Workload, r.Workload)
+	}
+	r.OperationTimeout = cmp.Or(r.OperationTimeout, r.standardTimeout())
+
 	load := r.standardLoad(s)
 	r.Clients = cmp.Or(r.Clients, load.Clients)
 	r.Keys = cmp.Or(r.Keys, load.Keys)
 	r.Rate = cmp.Or(r.Rate, load.Rate)
 	r.ValueSize = cmp.Or(r.ValueSize, load.ValueSize)
 
-	if !r.ExactWorkload {
-		r.Workload = cmp.Or(s.Workload, r.Workload)
-	}
 	if !r.ExactNodes && r.Nodes != 0 { // zero if the nodes belong to the user
 		r.Nodes = cmp.Or(s.Nodes, r.Nodes)
 	}
@@ -86,6 +89,10 @@ func (r *Request) completeLoad(s schedule.Schedule) {
 // standardLoad returns the load of the schedule file or of the scenario. The loads of the scenarios are for raftd, so another
 // store gets the smaller default load. The same share of the clients then queries only the leader.
 func (r *Request) standardLoad(s schedule.Schedule) schedule.Load {
+	if r.Workload == mixed.Name {
+		return mixedLoad
+	}
+
 	planned := s.Load.Or(applist.LoadFor(humanize.SplitList(r.Faults, fault.NodeName)))
 	a, _ := findAdapter(r.System) // findSystem reports an error
 	if a.isApplication() {

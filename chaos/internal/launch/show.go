@@ -53,6 +53,9 @@ func (p *Plan) Title() string {
 	if p.Deployed() != "" {
 		text += "\nraftd   " + p.Deployed()
 	}
+	if !p.opener.mixed.IsZero() {
+		text += "\nroles   " + p.opener.mixed.String()
+	}
 	if p.build != "" {
 		text += "\nbuild   " + p.build
 	}

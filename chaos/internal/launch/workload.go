@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/schedule"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/mixed"
 	"raftlab/internal/history/models"
 	"raftlab/internal/text/suggest"
 	"raftlab/linearizability"
@@ -13,8 +14,8 @@ import (
 )
 
 // namedWorkloads lists the workloads that run only if the user names them. The operations of counter have the same names as those of a set,
-// so a client's list of operations can't select it, and trees is only for raftd.
-var namedWorkloads = []string{"counter", "trees"}
+// so a client's list of operations can't select it, and the others are only for raftd.
+var namedWorkloads = []string{"counter", "trees", mixed.Name}
 
 // WorkloadNames returns the values of --workload.
 func WorkloadNames() []string {
@@ -89,7 +90,7 @@ func (r *Request) withModel(w workload.Workload, source string, isSaved bool) (_
 func runModels() (names []string) {
 	for _, name := range WorkloadNames() {
 		w, _ := workload.Find(name) // the name is known
-		if models.Usual(name) == name && !slices.Contains(w.Functions, workload.Txn) {
+		if models.Usual(name) == name && name != mixed.Name && !slices.Contains(w.Functions, workload.Txn) {
 			names = slices.Concat(names, []string{name}, models.Weaker(name))
 		}
 	}

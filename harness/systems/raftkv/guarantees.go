@@ -1,7 +1,6 @@
 package raftkv
 
 import (
-	"cmp"
 	"time"
 
 	"raftlab/harness"
@@ -26,8 +25,8 @@ func (s *System) slowness() time.Duration {
 	h := s.deployment.Hardware
 
 	longer := steps * (h.SyncTime + 2*h.Latency)
-	if bandwidth := cmp.Or(h.Bandwidth, h.ClientBandwidth); bandwidth > 0 {
-		longer += largeValues * time.Duration(s.deployment.ValueSize) * time.Second / time.Duration(bandwidth)
+	if h.Bandwidth > 0 { // the links of clients delay no recovery
+		longer += largeValues * time.Duration(s.deployment.ValueSize) * time.Second / time.Duration(h.Bandwidth)
 	}
 	return longer
 }

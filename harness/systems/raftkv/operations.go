@@ -58,6 +58,9 @@ func (s *System) KindsOf(workload string) []linearizability.Kind { return byWork
 func (s *System) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
 	registers, err := s.System.Dial(node, endpoint)
 	s.endpoints.Store(node, endpoint)
+	if s.mixed != nil {
+		return s.mixed.Client(registers), err
+	}
 	return &client{Client: registers, system: s, node: node, sender: attempt.Through(s.DialContext)}, err
 }
 

@@ -27,6 +27,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/deployment"
+	"raftlab/internal/harness/mixed"
 	"raftlab/linearizability"
 )
 
@@ -41,8 +42,9 @@ type Options struct {
 	NoLab  bool     // the nodes run already, without the flag --lab
 	Token  string   // token that the nodes demand; default: $RAFTLAB_TOKEN
 
-	// Deployment is for the commands of raftlab, in virtual time. Leave it zero.
+	// These are for the commands of raftlab, in virtual time. Leave them zero.
 	Deployment deployment.Deployment
+	Mixed      mixed.Application
 }
 
 // System is the adapter for raftd. Call Close after the last use of a System.
@@ -51,6 +53,7 @@ type System struct {
 	deployment deployment.Deployment
 	flags      nodeFlags // those of the deployment, and then the user's
 	noLab      bool
+	mixed      *mixed.Run // nil in other workloads
 
 	seen    atomic.Uint64          // the highest Raft-Index of all replies
 	cluster atomic.Pointer[string] // the id in the cursors of watches
@@ -99,6 +102,9 @@ func New(o Options) *System {
 	}}
 	s.Vary = s.vary
 	s.Complete = s.complete
+	if !o.Mixed.IsZero() {
+		s.mixed = o.Mixed.On(s.clusterOfMixed())
+	}
 	return s
 }
 
@@ -324,6 +330,10 @@ func (s *System) ResetClock(ctx context.Context, endpoint string) error {
 // ReadLog returns the writes that the node has applied since its start, or since it received a snapshot. The result
 // includes deletes of missing keys, because such deletes also have log entries.
 func (s *System) ReadLog(ctx context.Context, endpoint string) (linearizability.Log, error) {
+	if s.mixed != nil { // its logs have many megabytes, and its roles write much that the history lacks
+		return linearizability.Log{}, harness.ErrUnsupported
+	}
+
 	var reply struct {
 		From   uint64 `json:"from,string"`
 		To     uint64 `json:"to,string"`

@@ -18,6 +18,9 @@ func Draw(random *rand.Rand, isPatient bool) Deployment {
 		Tokens:          pick(random, Open, Open, FullToken, AppToken, RightsToken),
 		TLS:             random.IntN(3) == 0,
 	}
+	if d.Start != FirstNode && d.JoinTimeout > 0 {
+		d.JoinTimeout += firstNodeAlone
+	}
 	d.Limits.Disk = pick(random, 0, 0, 128*MiB)
 	if !isPatient {
 		return d
@@ -31,6 +34,9 @@ func Draw(random *rand.Rand, isPatient bool) Deployment {
 	return d
 }
 
+// firstNodeAlone is how long the lab waits for the first node before it starts the others. A node that needs them would give up meanwhile.
+const firstNodeAlone = 3 * time.Second
+
 // raftdSnapshotEntries is raftd's default. With it, the bytes of the log cause the snapshots.
 const raftdSnapshotEntries = 100_000
 
@@ -38,7 +44,7 @@ const raftdSnapshotEntries = 100_000
 func (d *Deployment) drawLimit(random *rand.Rand) {
 	switch random.IntN(8) {
 	case 0:
-		d.Limits.Requests = 8
+		d.Limits.Requests = 16 // slow transfers alone can occupy half as many
 	case 1:
 		d.Limits.Watches = 32
 	case 2:

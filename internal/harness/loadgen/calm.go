@@ -123,7 +123,7 @@ func (w *worker) rest() (time.Duration, <-chan struct{}) {
 // awaitTurn waits until the client's next operation is due. It returns false if the load stops first.
 func (w *worker) awaitTurn(timer *time.Timer, began time.Time) bool {
 	rest, raised := w.rest()
-	timer.Reset(rest - time.Since(began))
+	timer.Reset(w.untilTurn(rest - time.Since(began)))
 	for {
 		select {
 		case <-w.load.stopping.Done():

@@ -77,6 +77,10 @@ const drawsMax = 30
 
 func (w *worker) operationFor(e *errand) (linearizability.Operation, bool) {
 	generator := w.load.config.Generator
+	if outer, ok := generator.(Errands); ok {
+		generator = outer.ForErrands()
+	}
+
 	if e.ReadOf != nil {
 		rereader, ok := generator.(workload.Rereader)
 		if !ok {

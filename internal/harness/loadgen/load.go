@@ -83,6 +83,7 @@ type Load struct {
 	config  LoadConfig
 	cluster harness.Cluster
 	system  harness.System
+	began   time.Time
 	workers *errgroup.Group // Wait returns the first error: the recorder failed, or a client could not connect
 	tally   *tally
 	homes   clientAssignment
@@ -102,6 +103,7 @@ func StartLoad(ctx context.Context, c harness.Cluster, s harness.System, config 
 		return nil, err
 	}
 	l := &Load{config: config, cluster: c, system: s, tally: &tally{timeout: config.Timeout}, homes: clientAssignment{of: map[int]string{}}}
+	l.began = time.Now()
 	l.attention.outages = map[route]*outage{}
 	l.workers, ctx = errgroup.WithContext(ctx) // the first error ends all clients, because an incomplete history proves nothing
 	l.stopping, l.stop = context.WithCancel(ctx)
@@ -265,7 +267,7 @@ func (w *worker) next() {
 func (w *worker) run(ctx context.Context) error {
 	defer w.close()
 	// The clients start at random times within one interval, so that their operations are spread out.
-	timer := time.NewTimer(time.Duration(w.rand.Float64() * float64(w.load.config.interval(w.load.config.Rate))))
+	timer := time.NewTimer(w.untilTurn(time.Duration(w.rand.Float64() * float64(w.load.config.interval(w.load.config.Rate)))))
 	defer timer.Stop()
 	select {
 	case <-w.load.stopping.Done():

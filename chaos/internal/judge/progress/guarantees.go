@@ -74,19 +74,24 @@ func (g *guarantees) failure(tries duty.Load) breach {
 // patientTimeout is the operation timeout in which a client that knows all nodes gets past those that hang.
 const patientTimeout = 6 * time.Second
 
+// callMax is the time in which a calm cluster serves any call, even with the largest value on the slowest link. A call that has waited
+// longer had to succeed if its end was calm, whatever faults it met before.
+const callMax = 30 * time.Second
+
 // isOwed reports whether an operation had to succeed. A watch reports the end of its stream only later, so it never had to.
 func (g *guarantees) isOwed(op *operation) bool {
 	during := duty.Load{op}.During()
+	during.From = max(during.From, during.To-callMax)
 	isCalm := func(node string) bool { return g.model.HadToServe(node, during) }
 
 	switch {
 	case op.Kind == workload.Watch || op.Starting || op.Marks.Provoked:
 		return false
-	case g.rec.Members.MayBeOutside(op.Node, op.Call) || g.mayUseDeadConnection(op):
+	case g.rec.Members.MayBeOutside(op.Node, during.From) || g.mayUseDeadConnection(op):
 		return false
 	case !op.Marks.AnyNode:
 		return isCalm(op.Node) || g.isLocalRead(op)
-	case g.rec.OperationTimeout >= patientTimeout:
+	case g.rec.OperationTimeout >= patientTimeout && !op.Marks.NoReply: // with that mark, the client has not waited to try the other nodes
 		return slices.ContainsFunc(g.rec.Nodes, isCalm)
 	}
 	return len(sets.Filter(g.rec.Nodes, isCalm)) == len(g.rec.Nodes)

@@ -1,0 +1,32 @@
+package raftkv
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"raftlab/internal/harness/mixed"
+)
+
+// clusterOfMixed returns what the application of the workload mixed may know of the nodes.
+func (s *System) clusterOfMixed() mixed.Cluster {
+	return mixed.Cluster{
+		Dial:          s.DialContext,
+		Token:         cmp.Or(s.deployment.ApplicationToken(), s.Token),
+		Addresses:     s.advertised,
+		CheckReply:    s.checkReply,
+		TimersChanged: s.timersChanged.Load,
+		Metrics: func(ctx context.Context, address string) ([]byte, error) {
+			return s.Call(ctx, http.MethodGet, address, "/metrics")
+		},
+	}
+}
+
+// advertised returns the address of each node that the lab has started.
+func (s *System) advertised() map[string]string {
+	addresses := map[string]string{}
+	for node, address := range s.addresses.Range {
+		addresses[node.(string)] = address.(string)
+	}
+	return addresses
+}
