@@ -54,7 +54,7 @@ func ReadMeasurements(dir string) (Record, error) {
 	if saved.IsOld() {
 		saved.upgrade(readFormer(dir, recordFile))
 	}
-	saved.upgradeStopped()
+	saved.upgradeStopped(dir)
 	return saved.Record, nil
 }
 

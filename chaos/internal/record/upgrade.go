@@ -74,9 +74,14 @@ func (r *Record) upgrade(old former) {
 }
 
 // upgradeStopped keeps the verdict of a run that 0.4.0 stopped at its first blocked connection. Such a run broke off, unless it had proven
-// a violation by then.
-func (r *Record) upgradeStopped() {
-	if r.Failed.StoppedByGuard && r.Verdict == linearizability.Fail {
+// a violation by then. Only run.json tells, because record.json is written before the checks.
+func (r *Record) upgradeStopped(dir string) {
+	if !r.Failed.StoppedByGuard {
+		return
+	}
+
+	stored, _ := ReadSummary(dir) // without it, the run has broken off
+	if stored.Verdict == linearizability.Fail {
 		r.Failed.Run = ""
 		r.Interrupted = true
 	}
