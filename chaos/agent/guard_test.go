@@ -35,6 +35,11 @@ type confined struct {
 
 // confine returns false in the process that has only started the test in its own namespace.
 func confine(t *testing.T, access egress.Access, hosts string) (c confined, isInside bool) {
+	return confineBy(t, containers.Guard{Access: access}, hosts)
+}
+
+// confineBy adds the network of the namespace to the rules.
+func confineBy(t *testing.T, rules containers.Guard, hosts string) (c confined, isInside bool) {
 	_, err := exec.LookPath("ip")
 	testenv.Require(t, err)
 	if os.Getenv(inNamespace) == "" {
@@ -61,8 +66,9 @@ func confine(t *testing.T, access egress.Access, hosts string) (c confined, isIn
 	}))
 	c.serve()
 
-	c.guard = newGuard(containers.Guard{Access: access, Subnets: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24")},
-		Gateways: []netip.Addr{netip.MustParseAddr("10.1.0.1")}})
+	rules.Subnets = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24")}
+	rules.Gateways = []netip.Addr{netip.MustParseAddr("10.1.0.1")}
+	c.guard = newGuard(rules)
 	c.must(c.guard.admit(arrival{Service: "api", Hosts: hosts}, c.namespace))
 	return c, true
 }
@@ -186,6 +192,17 @@ func TestAnAllowedDestinationMayBeAnAddressOrANameOfEtcHosts(t *testing.T) {
 	}
 
 	for to, isOpen := range map[string]bool{outsideAddress + ":1": true, outsideAddress + ":2": false, "10.1.0.1:1": false, "10.1.0.1:2": true} {
+		c.want(to, isOpen)
+	}
+}
+
+func TestAPortThatTheCopyKeepsIsOpenOnlyAtTheHost(t *testing.T) {
+	c, isInside := confineBy(t, containers.Guard{Hosts: []netip.Addr{netip.MustParseAddr("10.1.0.1")}, Ports: []uint16{1}}, "")
+	if !isInside {
+		return
+	}
+
+	for to, isOpen := range map[string]bool{"10.1.0.1:1": true, "10.1.0.1:2": false, outsideAddress + ":1": false} {
 		c.want(to, isOpen)
 	}
 }

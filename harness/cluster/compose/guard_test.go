@@ -6,13 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -21,35 +18,39 @@ import (
 
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
-	"raftlab/internal/backend/ports"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/testenv"
 )
 
-// mockDatabase stands for a developer's own server. It listens on the address of Docker's default bridge, which belongs to this machine.
-func mockDatabase(t *testing.T) (address string, requests *atomic.Int64) {
-	bridge, err := net.InterfaceByName("docker0")
-	testenv.Require(t, err)
-	addresses, err := bridge.Addrs()
-	testenv.Require(t, err)
-	listener, err := net.Listen("tcp", net.JoinHostPort(addresses[0].(*net.IPNet).IP.String(), "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	requests = new(atomic.Int64)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
-	server.Listener.Close()
-	server.Listener = listener
-	server.Start()
-	t.Cleanup(server.Close)
-	return listener.Addr().String(), requests
+// outsider is a kvd container that stands for a developer's own server. Its network has no route to anything else, so a guard that fails
+// lets a test reach only this container.
+type outsider struct {
+	name       string // of the container and of its network
+	ipv4, ipv6 string
 }
 
-// hiddenHost is a project whose compose file doesn't show the host: only a Dockerfile has the address, to which api and worker forward.
-const hiddenHost = `
+func startOutsider(t *testing.T) outsider {
+	o := outsider{name: unique("outsider")}
+	runDocker(t, "network", "create", "--internal", "--ipv6", "--subnet", "fd00:7261:"+newSubnet()+"::/64", o.name)
+	t.Cleanup(func() { exec.Command("docker", "network", "rm", o.name).Run() })
+	runDocker(t, "run", "--detach", "--name", o.name, "--network", o.name, image, "--listen", ":8000", "--data", "/")
+	t.Cleanup(func() { exec.Command("docker", "rm", "--force", o.name).Run() })
+
+	addresses := runDocker(t, "inspect", "--format", "{{range .NetworkSettings.Networks}}{{.IPAddress}} {{.GlobalIPv6Address}}{{end}}", o.name)
+	o.ipv4, o.ipv6, _ = strings.Cut(addresses, " ")
+	return o
+}
+
+// admit gives a service of a copy a route to the outsider.
+func (o outsider) admit(t *testing.T, c *Cluster, service string) {
+	container := runDocker(t, "ps", "--quiet", "--filter", "name="+c.project+"."+service)
+	runDocker(t, "network", "connect", o.name, container)
+}
+
+// hiddenServer is a project whose compose file doesn't show the outsider: only a Dockerfile has the address, to which api and worker forward.
+const hiddenServer = `
 services:
   api: {build: ., ports: ["8000"]}
   worker: {build: ., ports: ["8000"]}
@@ -57,48 +58,32 @@ services:
   db: {image: IMAGE, command: [--listen, ":8000", --data, /], ports: ["8000"]}
 `
 
-// throughHost changes hiddenHost so that db advertises a fixed port of this machine, beside that of the database, and front uses it.
-func throughHost(t *testing.T, project, database string) string {
-	free, reserved, err := ports.Free()
-	if err != nil {
-		t.Fatal(err)
-	}
-	reserved.Close()
-
-	host, _, _ := net.SplitHostPort(database)
-	_, port, _ := net.SplitHostPort(free)
-	return strings.NewReplacer(
-		"db:8000", net.JoinHostPort(host, port),
-		`/], ports: ["8000"]`, `/], ports: ["`+port+`:8000"], environment: {ADVERTISED: host.docker.internal}`,
-	).Replace(project)
-}
-
-func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
+func TestACopyByComposeReachesAnOutsiderOnlyFromTheAllowedServices(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	t.Parallel()
 
 	for name, tried := range map[string]struct {
-		application, keepsPorts bool
-		allowed, line           string
+		application   bool
+		allowed, line string
 	}{
-		"an application":                  {true, false, "", "host-access: "},
-		"an application with host-access": {true, false, "worker", "host-access: worker,"},
-		"a cluster with host-access":      {false, false, "worker", "host-access: worker,"},
-		"a cluster that keeps its ports":  {false, true, "", "host-access: "},
+		"an application":                  {true, "", "host-access: "},
+		"an application with host-access": {true, "worker", "host-access: worker,"},
+		"a cluster with host-access":      {false, "worker", "host-access: worker,"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			allowed, line := tried.allowed, tried.line
-			database, requests := mockDatabase(t)
+			server := startOutsider(t)
+			database := server.ipv4 + ":8000"
 			dockerfile := fmt.Sprintf("FROM %s\nCMD [\"--listen\", \":8000\", \"--primary\", %q]", image, database)
-			project := strings.ReplaceAll(hiddenHost, "IMAGE", image) + fmt.Sprintf("x-raftlab: {host-access: %q}", allowed)
-			if tried.keepsPorts {
-				project = throughHost(t, project, database)
-			}
+			project := strings.ReplaceAll(hiddenServer, "IMAGE", image) + fmt.Sprintf("x-raftlab: {host-access: %q}", allowed)
 			dir := write(t, "Dockerfile: "+dockerfile, "compose.yaml: "+project)
 			removeImagesLater(t, dir, "api", "worker")
 			c := startWith(t, Options{File: dir, Application: tried.application, Nodes: []string{"db"}, Build: true,
 				Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
+			server.admit(t, c, "api")
+			server.admit(t, c, "worker")
+
 			ctx := kvdtest.Deadline(t, 2*time.Minute)
 			await := func(what string, holds func() bool) {
 				t.Helper()
@@ -117,18 +102,19 @@ func TestACopyByComposeReachesTheHostOnlyFromTheAllowedServices(t *testing.T) {
 
 			await("a write between two services", func() bool { return put("front") })
 			if allowed != "" {
-				await("a write of the allowed service to the host", func() bool { return put(allowed) })
+				await("a write of the allowed service to the outsider", func() bool { return put(allowed) })
 			}
 			if attempts := attemptsOf(ctx, c); attempts != "" {
 				t.Fatalf("before any forbidden connection, the guard says %v", attempts)
 			}
 
-			before := requests.Load()
-			await("an attempt of api", func() bool { return put("api") || attemptsOf(ctx, c) != "" })
+			await("an attempt of api", func() bool {
+				if put("api") {
+					t.Fatal("api has written to the outsider")
+				}
+				return attemptsOf(ctx, c) != ""
+			})
 			blocked, err := c.Blocked(ctx)
-			if requests.Load() != before {
-				t.Error("api has written to the host")
-			}
 			if text := blocked.String(); err != nil || !strings.Contains(text, database+" from api") || !strings.HasSuffix(text, line+database) {
 				t.Errorf("got %s and the error %v, want the address after %q", text, err, line)
 			}
@@ -149,9 +135,9 @@ func TestAGuardThatHasFailedRefusesTheRun(t *testing.T) {
 	}
 }
 
-// staying is a project whose services are all inside the copy. The name server is an address that only the guard answers.
+// staying is a project whose services are all inside the copy. The name server is an outsider, for which only the guard answers.
 const staying = `
-x-peer: &peer {image: IMAGE, ports: ["8000"], dns: [240.0.0.53], dns_search: [corp.invalid], user: "1000", cap_drop: [ALL], read_only: true}
+x-peer: &peer {image: IMAGE, ports: ["8000"], dns: [OUTSIDER], dns_search: [corp.invalid], user: "1000", cap_drop: [ALL], read_only: true}
 services:
   a: {<<: *peer, restart: always}
   b: {<<: *peer, networks: {default: {aliases: [b.shop.invalid]}}}
@@ -234,13 +220,14 @@ func TestAGateThatExitsIsAFailureOfTheLab(t *testing.T) {
 
 func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	peerImage := buildPeer(t)
-	project := strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet()).Replace(staying)
+	server := startOutsider(t)
+	project := strings.NewReplacer("IMAGE", peerImage, "SUBNET", newSubnet(), "OUTSIDER", server.ipv4).Replace(staying)
 	p := startTappedWith(t, project, Options{Env: []string{"COMPOSE_PROJECT_NAME=shop"}})
 	for _, service := range []string{"a", "b", "down", "pinger"} {
 		p.await(service+" answers", "ok", func() string { return p.call(service, "nothing") })
 	}
 
-	down := strings.Fields(p.docker("ps", "--format", "{{.ID}} {{.Names}}", "--filter", "name="+p.c.project+".down"))
+	down := strings.Fields(runDocker(t, "ps", "--format", "{{.ID}} {{.Names}}", "--filter", "name="+p.c.project+".down"))
 	p.must(p.c.Kill(p.ctx, "down", syscall.SIGKILL))
 	for _, host := range []string{"b", "b.shop.invalid", p.c.Addresses("b")[0].String(), p.c.Addresses("b")[1].String()} {
 		p.want("a", "dial "+net.JoinHostPort(host, "7000"), "ok")
@@ -277,24 +264,21 @@ func TestTheGuardStopsOnlyWhatLeavesTheCopy(t *testing.T) {
 	want += ", from beside to load.invalid:80"
 	p.await("the guard has blocked", want, p.blocked)
 
-	gateway := net.JoinHostPort(netip.PrefixFrom(p.c.Addresses("pinger")[1], 64).Masked().Addr().Next().String(), "9")
-	p.call("pinger", "datagram "+gateway)
+	outside := net.JoinHostPort(server.ipv6, "9")
+	server.admit(t, p.c, "pinger")
+	p.call("pinger", "datagram "+outside)
 	p.must(p.c.Kill(p.ctx, "pinger", syscall.SIGKILL)) // its attempt must outlast it
 	p.must(p.c.Start(p.ctx, "down"))
 	p.await("down answers", "ok", func() string { return p.call("down", "nothing") })
-	p.await("the guard has blocked", want+", from pinger to host-gateway:9", p.blocked)
+	p.await("the guard has blocked", want+", from pinger to "+outside, p.blocked)
 }
 
 func TestTheGuardAlsoStopsANodeThatIsAddedOrWiped(t *testing.T) {
 	peerImage := buildPeer(t)
-	outsider := unique("outsider")
+	outside := startOutsider(t).ipv4 + ":8000"
 	p := startTappedWith(t, strings.ReplaceAll(`
 x-node: &node {image: PEER, entrypoint: [/raftd], command: [--listen, ":8000"], environment: [RAFTD_IMAGE_VOLUME=1], ports: ["8000"]}
 services: {n1: *node, n2: *node}`, "PEER", peerImage), Options{Raftd: true})
-
-	p.docker("run", "--detach", "--name", outsider, peerImage)
-	t.Cleanup(func() { exec.Command("docker", "rm", "--force", outsider).Run() })
-	outside := p.docker("inspect", "--format", "{{.NetworkSettings.Networks.bridge.IPAddress}}", outsider) + ":7000"
 
 	added, err := p.c.Add(p.ctx)
 	p.must(err)

@@ -192,11 +192,11 @@ func (p tapped) hold(family int) containers.Piece {
 	return p.wantSeen("→ping ←pong →held")
 }
 
-func (p tapped) docker(args ...string) string {
-	p.Helper()
-	said, err := exec.CommandContext(p.ctx, "docker", args...).CombinedOutput()
+func runDocker(t *testing.T, args ...string) string {
+	t.Helper()
+	said, err := exec.CommandContext(kvdtest.Deadline(t, 2*time.Minute), "docker", args...).CombinedOutput()
 	if err != nil {
-		p.Fatalf("docker %v: %v: %s", args, err, said)
+		t.Fatalf("docker %v: %v: %s", args, err, said)
 	}
 	return strings.TrimSpace(string(said))
 }
@@ -348,7 +348,7 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 		held := p.hold(0)
 		other.hold(0)
 
-		p.docker("kill", "raftlab-"+other.c.runID+"-guard")
+		runDocker(p.T, "kill", "raftlab-"+other.c.runID+"-guard")
 		other.want("b", "read 4", "held")
 		other.want("b", "echo", "ok")
 		p.Logf("without a tap, a round trip takes %s", other.call("a", "ping 200"))
