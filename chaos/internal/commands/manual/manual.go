@@ -261,12 +261,12 @@ func (b *Project) Heal(ctx context.Context) error {
 	return fault.CloseIntents(b.journal, open)
 }
 
-// checkRunning returns an error if a node looks as if a fault still held it. The lab leaves such a node alone, because it may be the user's
-// doing.
+// checkRunning returns an error if a node or a service looks as if a fault still held it. The lab leaves it alone, because that may be the
+// user's doing.
 func (b *Project) checkRunning(ctx context.Context) error {
 	const killed = 128 + int(syscall.SIGKILL)
 
-	nodes := control.Names(b.cluster)
+	nodes := b.names()
 	processes, err := fault.Probe(ctx, b.cluster, nodes)
 	held := sets.Filter(nodes, func(node string) bool {
 		p := processes[node]

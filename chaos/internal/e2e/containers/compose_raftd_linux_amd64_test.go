@@ -161,6 +161,24 @@ func TestAHealBringsBackTheNodesOfAKilledRun(t *testing.T) {
 	}
 }
 
+func TestAHealFailsWhileAServiceStaysPaused(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startRunningCluster(t)
+	image, err := docker.RaftdImage(t.Context(), ".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	beside := fmt.Sprintf("services: {beside: {image: %s, entrypoint: [/raftlab-agent, wait]}}", image)
+	e2e.WriteFiles(t, c.dir, map[string]string{"docker-compose.override.yml": beside})
+	c.compose("up -d beside")
+	c.compose("pause beside")
+
+	if said, code := c.lab("fault heal"); code == 0 || !strings.Contains(said, "still paused or killed: beside") {
+		t.Errorf("exit code %d:\n%s", code, said)
+	}
+}
+
 func TestAnAddedMemberLeavesEvenIfComposeHasRemovedItsContainer(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
