@@ -132,6 +132,23 @@ func TestWhatAServiceLogsWithoutFaultsTooNeedsNoDeclaration(t *testing.T) {
 	wantVerdict(t, inBaseline, verdict.Pass)
 }
 
+func TestASegfaultWithoutFaultsExcusesNoOther(t *testing.T) {
+	const segfault = "Segmentation fault (core dumped)\n"
+	r := logging(segfault + segfault)
+	r.Ends.WarmUp.Crashes = []string{printedFor(t, r).String()}
+	phrases := slices.Sorted(slices.Values(application.PhrasesOf(segfault)))
+	r.Application.Baseline = &application.Baseline{Replicas: []application.Usual{{Name: "api", Phrases: phrases}}}
+	wantVerdict(t, r, verdict.Unknown)
+}
+
+func TestTheQuestionAboutAnExitOrACrashNamesItsContainer(t *testing.T) {
+	for _, r := range []record.Record{exiting(refusal, 1), logging(pythonBug)} {
+		if got := Run(t.Context(), r).Undeclared; len(got) != 1 || !slices.Equal(got[0].Containers, []string{"api"}) {
+			t.Errorf("the run lacks %+v", got)
+		}
+	}
+}
+
 func TestAJobThatEndsBeforeTheFaultsNeedsNoDeclaration(t *testing.T) {
 	r := exiting("migrated\n", 0)
 	r.Ends.Services[0].At = -time.Second

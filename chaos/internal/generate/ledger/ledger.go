@@ -43,6 +43,7 @@ type entryState struct {
 	position         int                 // in the list
 	knownFailures    []KnownFailure      // from Ledger.KnownFailures
 	everInconclusive []InconclusiveCheck // in any run of the entry
+	isAdvanced       bool                // by Ledger.Advance
 }
 
 // hasRunEndingKnownFailure reports whether known.yml expects this particular entry to cause a failure that ends its run.

@@ -19,6 +19,7 @@ const (
 	priorityFirstPass
 	priorityKnownInFirstPass // in the first pass, and expected to end its run
 	priorityFailedBefore     // in an earlier hunt
+	priorityAdvanced         // see Ledger.Advance
 	priorityNew              // no earlier hunt had it on its list
 	priorityOrdinary         // the least recently run first
 	priorityRetry            // it has had an inconclusive run
@@ -28,7 +29,7 @@ const (
 
 // These arguments of Queue limit how far a hunt goes. Each is the last priority that is included.
 const (
-	ThroughFirstPass = priorityFailedBefore
+	ThroughFirstPass = priorityAdvanced
 	ThroughList      = priorityKnownFailure
 	ThroughAll       = priorityRedundant
 )
@@ -45,6 +46,16 @@ func (l *Ledger) FailedBefore(entry string) bool {
 	isAcceptedSince := len(earlier.FailedChecks) > 0 && !slices.ContainsFunc(earlier.FailedChecks, isUnknown) &&
 		!state.hasRunEndingKnownFailure()
 	return earlier.Failed && !isAcceptedSince
+}
+
+// Advance lets entries follow the first pass, even in a hunt that would end with it. It ignores those that the ledger lacks.
+func (l *Ledger) Advance(entries ...Entry) {
+	for _, entry := range entries {
+		state, isListed := l.byName[entry.Name()]
+		if isListed {
+			state.isAdvanced = true
+		}
+	}
 }
 
 func (l *Ledger) priority(entry *entryState) Priority {
@@ -66,6 +77,8 @@ func (l *Ledger) priority(entry *entryState) Priority {
 		return priorityRetry
 	case entry.Phase == QuickWinPhase && earlier.LastRun.IsZero():
 		return priorityQuickWin
+	case entry.isAdvanced:
+		return priorityAdvanced
 	case !wasListed:
 		return priorityNew
 	}

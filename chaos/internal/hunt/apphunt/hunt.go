@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/declare"
 	"raftlab/internal/sets"
 )
 
@@ -230,11 +231,25 @@ func (h *appHunt) recordRun(run *activeRun, outcome *hunt.Outcome) {
 			h.Event("new connection added to the list: " + link.String())
 		}
 	}
+	h.advanceDependencies()
 	h.Release(outcome)
 
 	h.updateSummary()
 	h.Save()
 	h.announceMilestones()
+}
+
+// advanceDependencies advances the entries at the dependencies of each service with an undeclared exit. A declaration accepts only the errors
+// that the hunt has seen, and the first pass causes neither a timeout nor an error reply. Without these entries, the next hunt would ask again.
+func (h *appHunt) advanceDependencies() {
+	for _, container := range h.list.Known.Containers {
+		namesContainer := func(missing declare.Missing) bool { return slices.Contains(missing.Containers, container.Name) }
+		entries := h.list.AtDependenciesOf(container.Service)
+		if len(entries) > 0 && slices.ContainsFunc(h.Summary.Undeclared, namesContainer) {
+			h.ledger.Advance(entries...)
+			h.eventOnce(container.Service + " has an undeclared exit or crash; testing its dependencies next, to collect its other errors")
+		}
+	}
 }
 
 // countRun adds a run and its faults to the summary's counts. It also tracks runs that could not be executed, because the hunt gives

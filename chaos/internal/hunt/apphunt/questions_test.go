@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
@@ -54,6 +55,27 @@ func TestAnUndeclaredExitHidesNoFailureOfAnotherService(t *testing.T) {
 	s, _ := a.hunt(t, a.withExits)
 	if s.Verdict != verdict.Fail {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
+
+func TestTheFirstPassGoesOnToTheDependenciesOfAServiceWithAnUndeclaredExit(t *testing.T) {
+	for container, wanted := range map[string]ledger.Status{"api": ledger.Undeclared, "worker": ledger.Pending} {
+		a := newApp()
+		s, _ := a.hunt(t, func(h *hunt.Hunt, subject *swarm.Subject) {
+			a.withExits(h, subject)
+			exiting := h.Guided
+			h.Until = huntlist.UntilFirstPass
+			h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+				r, err := exiting(ctx, file, out, guide)
+				r.Undeclared[0].Containers = []string{container}
+				return r, err
+			}
+		})
+
+		statuses := statusesOf(s)
+		if statuses["long-cut at api → db"] != wanted || statuses["stop at db"] != wanted || statuses["stop at api"] != ledger.Pending {
+			t.Errorf("after an exit of %s, the entries are %v", container, statuses)
+		}
 	}
 }
 

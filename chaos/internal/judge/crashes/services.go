@@ -22,11 +22,12 @@ import (
 
 // ServiceExits is UNKNOWN if a service has exited or has logged a crash, because only the user can declare whether that is intended.
 func ServiceExits(rec *record.Record) check.Report {
-	var reasons, patterns, lastLines []string
+	var reasons, patterns, containers, lastLines []string
 	exited := undeclaredExits(rec)
 	for _, e := range exited {
 		if !slices.Contains(patterns, e.Pattern()) {
 			patterns = append(patterns, e.Pattern())
+			containers = sets.With(containers, e.Node)
 			reasons = append(reasons, e.String())
 			lastLines = append(lastLines, e.LastLines()...)
 		}
@@ -35,6 +36,7 @@ func ServiceExits(rec *record.Record) check.Report {
 	for _, c := range logged {
 		if !slices.Contains(patterns, c.Pattern()) {
 			patterns = append(patterns, c.Pattern())
+			containers = sets.With(containers, c.Node)
 			reasons = append(reasons, c.String())
 		}
 	}
@@ -47,7 +49,7 @@ func ServiceExits(rec *record.Record) check.Report {
 		reasons = append(reasons, `"disconnected" in the field exits no longer matches any exit, so the new line replaces yours`)
 	}
 
-	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(declared, patterns...)}
+	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(declared, patterns...), Containers: containers}
 	looked := humanize.Count(len(exited), "exit") + " and " + humanize.Count(len(logged), "log line")
 	c := check.Report{Looked: looked, Attach: func(r *verdict.Result) { r.LastLines = lastLines }}
 	c.Lacks(missing)
@@ -112,15 +114,23 @@ func undeclaredCrashes(rec *record.Record) (all []exits.LoggedCrash) {
 				continue
 			}
 
-			isUsual := slices.Contains(rec.Ends.WarmUp.Crashes, pattern) || baselineOf(rec, log.Node).Phrases.HasLine(c.Line)
 			isDeclared := c.IsDeclaredIn(rec.Ends.Deliberate) || rec.Harmless != nil && rec.Harmless.MatchString(c.Line)
-			if !isUsual && !isDeclared && !isAtMemoryLimit(rec, c) && !slices.ContainsFunc(ownExits, c.IsPartOf) {
+			if !isUsualCrash(rec, c) && !isDeclared && !isAtMemoryLimit(rec, c) && !slices.ContainsFunc(ownExits, c.IsPartOf) {
 				patterns = append(patterns, pattern)
 				all = append(all, c)
 			}
 		}
 	}
 	return all
+}
+
+// isUsualCrash reports whether a service logs this crash without faults too. A segfault is never usual: no program chooses it, and its line
+// doesn't tell one bug from another.
+func isUsualCrash(rec *record.Record, c exits.LoggedCrash) bool {
+	if !c.MayBeChosen() {
+		return false
+	}
+	return slices.Contains(rec.Ends.WarmUp.Crashes, c.Pattern()) || baselineOf(rec, c.Node).Phrases.HasLine(c.Line)
 }
 
 // crashesIn returns the crashes in a log for which no other check is responsible.

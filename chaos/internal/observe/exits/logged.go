@@ -80,9 +80,14 @@ func (c LoggedCrash) IsDeathIn(j Judged) bool {
 		return false
 	}
 
-	death := Exit{Code: 128 + int(unix.SignalNum(c.Signal))}
-	return !j.IsExplained() || death.mayBeChosen() || j.Code == death.Code
+	return !j.IsExplained() || c.MayBeChosen() || j.Code == c.death().Code
 }
+
+// MayBeChosen is false for a death by a signal that only a bug raises, such as SIGSEGV.
+func (c LoggedCrash) MayBeChosen() bool { return c.Signal == "" || c.death().mayBeChosen() }
+
+// death returns the exit of a process that the signal has killed.
+func (c LoggedCrash) death() Exit { return Exit{Code: 128 + int(unix.SignalNum(c.Signal))} }
 
 func (c LoggedCrash) String() string {
 	what := "an uncaught error"

@@ -25,6 +25,8 @@ type Missing struct {
 	Failing  []string `json:"failing,omitempty"`  // further patterns, for what has failed a check
 	Items    []string `json:"items,omitempty"`    // of a list, in YAML; in place of Value
 
+	Containers []string `json:"containers,omitempty"` // of the services whose exits and crashes the patterns accept
+
 	Blocked egress.Question `json:"blocked,omitzero"` // in place of Value; it has a second line to choose
 }
 
@@ -72,6 +74,7 @@ func Join(all []Missing, more ...Missing) []Missing {
 			all[i].Failing = sets.Union(all[i].Failing, m.Failing)
 			all[i].Patterns = sets.Union(all[i].Patterns, m.Patterns)
 			all[i].Items = sets.Union(all[i].Items, m.Items)
+			all[i].Containers = sets.Union(all[i].Containers, m.Containers)
 			all[i].Blocked = all[i].Blocked.Join(m.Blocked)
 		}
 	}
