@@ -70,9 +70,11 @@ func (s signals) addAssertion(line []byte) {
 			Message        string
 			Hit, Condition bool
 			MustHit        bool `json:"must_hit"`
+			Location       struct{ File string }
 		} `json:"antithesis_assert"`
 	}
-	if json.Unmarshal(line, &wrapped) != nil {
+	// Only the SDK's own assertion about the build of the program names no source file.
+	if json.Unmarshal(line, &wrapped) != nil || wrapped.Assertion.Location.File == "" {
 		return
 	}
 
