@@ -54,6 +54,10 @@ type Evidence struct {
 	Harm []string `json:"harm,omitempty"`
 	// IgnoresTerm is true if a target did not end in time after its stop signal, so that the lab killed it.
 	IgnoresTerm bool `json:"ignores_term,omitempty"`
+	// Breach says how the store has contradicted its operator's guide during the fault.
+	Breach string `json:"breach,omitempty"`
+	// CutsPower is true if a step of the fault has cut the power of a node.
+	CutsPower bool `json:"cuts_power,omitempty"`
 }
 
 // Observations are the process states that every fault needs as evidence. The process states come from the kernel or the
@@ -111,6 +115,8 @@ type Findings struct {
 	dropped   uint64
 	waits     bool
 	unreached bool
+	breach    string
+	cutsPower bool
 	quiet     bool // there may have been no traffic
 }
 
@@ -252,6 +258,9 @@ func checkTargets(nodes []string, o Observations) *Findings {
 
 func (f *Findings) evidence() Evidence {
 	e := Evidence{Outcome: Verified, Says: f.observations(), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached, Harm: f.harm}
+	e.Breach = f.breach
+	e.CutsPower = f.cutsPower
+
 	switch {
 	case len(f.skipped) > 0:
 		e.Outcome, e.Missing = Skipped, f.skipped

@@ -92,6 +92,9 @@ type RefusedCommand struct {
 // Voters returns the members that count for a majority.
 func (r Record) Voters() []string { return sets.Except(r.Members, r.Learners) }
 
+// CutsPower reports whether a node has lost its power, and so has not closed its connections.
+func (r Record) CutsPower() bool { return r.Fault.Kind == PowerCut || r.Evidence.CutsPower }
+
 // Began returns the time at which the fault was in force. The verdict and all output date a fault by it.
 func (r Record) Began() time.Duration { return max(r.From, r.InForce) }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 )
@@ -71,6 +72,7 @@ func (w *wiping) restart(i *Injection, node string) churnStep {
 		}
 
 		i.exits().NoteMember(node) // the new process has another id
+		i.noteCause(exits.Cause{Kind: exits.Joining, Node: node})
 		return i.Cluster.Start(ctx, node)
 	}
 }

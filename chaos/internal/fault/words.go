@@ -106,7 +106,7 @@ func namedBy(s chain.Step) (Fault, error) {
 		}
 		hint := suggest.Hint(string(kind), words, "see "+ownname.Command()+" list")
 		return Fault{}, fmt.Errorf("%q is neither an action nor a fault type; %s", kind, hint)
-	case kind == Chain, kind == Idle:
+	case kind == Chain, kind == Idle, kind.FollowsGuide():
 		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the plan controls the clients", kind)
 	case s.Timed && kind.needsCalm():
 		return Fault{}, fmt.Errorf("%s waits for the cluster, so it cannot be timed with at=", kind)

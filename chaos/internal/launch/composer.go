@@ -85,7 +85,7 @@ func (c *composer) forScenarios() scenarios.Cluster {
 	}
 
 	plans := c.Nodes >= chain.NodesMin && !c.Pace.NoFailover && has(fault.Chain)
-	return scenarios.Cluster{Virtual: c.Virtual(), Plans: plans, Has: has}
+	return scenarios.Cluster{Virtual: c.Virtual(), Plans: plans, Has: has, KeepsCluster: !c.usesRegisters()}
 }
 
 // fromFaults makes a schedule that draws the faults of --faults at random. If one is an entry of an application's hunt list, which also

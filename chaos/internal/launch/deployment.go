@@ -1,7 +1,11 @@
 package launch
 
 import (
+	"slices"
+
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/workload"
 	"raftlab/internal/harness/deployment"
 	"raftlab/internal/harness/mixed"
 )
@@ -22,6 +26,10 @@ func (p *Plan) draw(seed uint64) error {
 
 // deploy gives the opener the deployment of --deployment.
 func (p *Plan) deploy(seed uint64) (err error) {
+	restores := slices.ContainsFunc(p.Schedule.Planned(), func(f fault.Fault) bool { return f.Kind == fault.Restore })
+	if restores && !p.usesRegisters() {
+		return usage("the fault restore needs the workload registers, because the clients of %s hold locks or cursors of the old cluster", p.Workload)
+	}
 	if p.Deployment == "" {
 		return nil
 	}
@@ -29,12 +37,18 @@ func (p *Plan) deploy(seed uint64) (err error) {
 		return usage("--deployment is only for raftd without a compose project, but --system selects %s", p.System)
 	}
 
-	drawn := deployment.Draw(schedule.Random(seed, deploymentStream), p.Workload == mixed.Name)
+	random := schedule.Random(seed, deploymentStream)
+	drawn := deployment.Draw(random, p.Workload == mixed.Name)
+	drawn.HoldsLevel = p.usesRegisters() && random.IntN(4) == 0 // other workloads check the rules of the latest level
 	p.opener.deployment, err = deployment.Parse(p.Deployment, drawn)
 	if err != nil {
 		return usage("--deployment: %w", err)
 	}
 	return nil
+}
+
+func (r Request) usesRegisters() bool {
+	return r.Workload == "" || r.Workload == workload.Registers.Name
 }
 
 // Deployed returns the settings of raftd's deployment, as they were drawn. It is empty for the default deployment.

@@ -125,7 +125,8 @@ func ChangesRoles(f fault.Record) bool {
 // LosesFiles reports whether a fault takes data from the disks of its nodes.
 func LosesFiles(f fault.Record) bool {
 	impact := f.Fault.Kind.Type().Impact
-	return impact.Forgets || impact.Disk == fault.DamagedFiles || f.Fault.Kind == fault.Wipe
+	replacesData := slices.Contains([]fault.Kind{fault.Wipe, fault.WrongVolume, fault.Restore}, f.Fault.Kind)
+	return impact.Forgets || impact.Disk == fault.DamagedFiles || replacesData
 }
 
 // AimedAtUnknownLeader reports whether the fault targeted the leader of a system that does not report its leader.

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/run/processes"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/runbook"
 )
 
 // startup is the first phase of a run. It sets the observer's cluster, and measures the pace of the first start.
@@ -24,7 +25,7 @@ type startup struct {
 }
 
 // startSystem starts the cluster if the test has none, and waits until the system works. It returns the version of each node, and how
-// long the start took. In real time, `took` is zero, because the machine may be to blame.
+// long the start took. In real time, `took` is zero, because the machine may be to blame, and so it is if the lab has delayed the nodes.
 func (s *startup) startSystem(ctx context.Context) (versions map[string]string, took time.Duration, err error) {
 	o := s.observer
 	system := &startingSystem{System: s.keeper.Joining()}
@@ -42,7 +43,7 @@ func (s *startup) startSystem(ctx context.Context) (versions map[string]string, 
 	s.guard.watch(ctx, o.Cluster)
 	versions, err = s.subject.start(ctx, system)
 	o.Pace.FirstStart = system.unreadyFor()
-	if _, isExact := o.Cluster.(control.Exact); isExact {
+	if _, isExact := o.Cluster.(control.Exact); isExact && !runbook.IsStaggered(o.System) {
 		took = time.Since(began)
 	}
 	return versions, took, err

@@ -46,11 +46,12 @@ type conductor struct {
 	isUp      atomic.Bool   // the nodes of a cluster have started
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
-	mu     sync.Mutex
-	guests []*guest // by name
-	starts map[string]int
-	closed bool
-	broken error
+	mu      sync.Mutex
+	guests  []*guest // by name
+	errands []func() // see programs.betweenTurns
+	starts  map[string]int
+	closed  bool
+	broken  error
 
 	withDoubles atomic.Pointer[[]machine.Machine] // see machines
 }
@@ -148,7 +149,16 @@ func (k *conductor) step() (next time.Time, closed bool) {
 	guests := k.guests
 	closed = k.closed
 	broken := k.broken != nil
+	errands := k.errands
+	k.errands = nil
 	k.mu.Unlock()
+
+	for _, errand := range errands {
+		errand()
+	}
+	if len(errands) > 0 { // their callers go on before the next turn
+		return time.Now(), false
+	}
 
 	now := time.Now()
 	next = now.Add(time.Hour)

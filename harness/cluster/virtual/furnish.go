@@ -19,7 +19,9 @@ var usualFiles = map[string][]byte{
 
 // furnish fills the root directory.
 func (g *guest) furnish() (err error) {
-	if err = os.Mkdir(g.root, 0o700); err != nil {
+	if g.beside != nil {
+		g.root = g.beside.root
+	} else if err = os.Mkdir(g.root, 0o700); err != nil {
 		return err
 	}
 	if g.root, err = filepath.EvalSymlinks(g.root); err != nil { // as the kernel names it to the process

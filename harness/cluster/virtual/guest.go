@@ -38,6 +38,7 @@ type guest struct {
 	stdout, stderr io.Writer
 	assertions     io.Writer // nil for a client
 	log            *lines    // nil for a client
+	beside         *guest    // the process whose root directory it shares; nil for most
 	ended          func() bool
 	end            func(exit int) // only its first call has an effect
 	done           chan struct{}  // closed when the real process is gone
@@ -263,7 +264,9 @@ func (g *guest) finish(signal syscall.Signal) {
 	if g.files != nil {
 		g.files.Close()
 	}
-	_ = os.RemoveAll(g.root) // conductor.close tries again, and reports the error
+	if g.beside == nil {
+		_ = os.RemoveAll(g.root) // conductor.close tries again, and reports the error
+	}
 
 	g.k.remove(g)
 	close(g.done)

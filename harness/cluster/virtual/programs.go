@@ -16,6 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
@@ -75,6 +76,9 @@ func (b Programs) Abilities() control.Abilities {
 	}
 	if b.Lab != nil && len(b.Lab.Machines) > 0 && !slices.ContainsFunc(b.Lab.Machines, isSpare) {
 		table.Offers[control.Resize] = control.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
+	}
+	if b.Lab == nil || len(b.Lab.Machines) == 0 {
+		table.Offers[runbook.Operate] = control.Offer{}
 	}
 	if b.Lab != nil && b.Lab.Application {
 		table.Offers[control.ChangeAddresses] = control.Offer{}

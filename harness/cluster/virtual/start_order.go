@@ -12,6 +12,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/joining"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/sleep"
 )
 
@@ -19,6 +20,9 @@ var errUnhealthy = errors.New("unhealthy")
 
 // startAll is the first start of the machines. Docker compose starts its services together, unless depends_on says otherwise.
 func (c *programs) startAll(ctx context.Context) error {
+	if runbook.IsStaggered(c.system) {
+		return c.bootstrap(ctx)
+	}
 	if len(c.keepers) == 0 {
 		return cluster.StartAll(ctx, c, c.system, cluster.Grace)
 	}

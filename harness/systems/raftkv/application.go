@@ -78,6 +78,7 @@ const defaultsFitFrom = 4500 * time.Millisecond
 // ConnectWith also makes the Go clients repeat their random choices, because only virtual time has a network in memory.
 func (s *System) ConnectWith(dial harness.DialFunc) {
 	s.simulated.Store(dial != nil)
+	s.clusters.reset()
 	s.System.ConnectWith(dial)
 }
 

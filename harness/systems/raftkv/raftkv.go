@@ -71,6 +71,10 @@ type System struct {
 	holders   sync.Map    // by holderID: *holder
 	caches    sync.Map    // by the filter of a watch: cache
 	readiness readiness
+	clusters  clusters
+
+	joins    sync.Map     // by node: runbook.Join
+	rotation atomic.Int64 // a deployment.Rotation
 
 	inspect func(*http.Response, []byte) // gets what checkReply gets; only tests set it
 }
@@ -169,7 +173,8 @@ func (s *System) noteIndex(reply *http.Response) uint64 {
 // complete checks a reply, and copies its log positions to the result. The ETag of a key is the log index of its last write.
 func (s *System) complete(op linearizability.Operation, reply *http.Response, result *linearizability.Result) {
 	result.Index = s.noteIndex(reply)
-	result.Term, _ = strconv.ParseUint(reply.Header.Get("Raft-Term"), 10, 64)
+	term, _ := strconv.ParseUint(reply.Header.Get("Raft-Term"), 10, 64)
+	result.Term = s.clusters.term(reply.Header.Get("Raft-Cluster"), term)
 	result.ServedBy = reply.Header.Get("Raft-Served-By")
 
 	s.countRequest(op.Once)
@@ -203,8 +208,14 @@ func (s *System) Inspect(ctx context.Context, endpoint string) (harness.Status, 
 	var reply struct {
 		harness.Status        // its other fields have the names of the JSON reply
 		Last           uint64 `json:"last"`
+		Cluster        string `json:"cluster"`
 	}
 	err := s.get(ctx, endpoint, "/__pyraft/status", &reply)
+	if reply.Role == "leader" {
+		s.noteServing(reply.Cluster, endpoint)
+	}
+
+	reply.Term = s.clusters.term(reply.Cluster, reply.Term)
 	reply.LastIndex = reply.Last
 	return reply.Status, err
 }
@@ -352,7 +363,7 @@ func (s *System) ReadLog(ctx context.Context, endpoint string) (linearizability.
 	log := linearizability.Log{From: reply.From, To: reply.To}
 	for _, w := range reply.Writes {
 		log.Entries = append(log.Entries, linearizability.LogEntry{
-			Index: w.Index, Term: w.Term, Kind: linearizability.Kind(w.Op), Key: w.Key, Value: string(w.Value)})
+			Index: w.Index, Term: s.clusters.term("", w.Term), Kind: linearizability.Kind(w.Op), Key: w.Key, Value: string(w.Value)})
 	}
 	return log, nil
 }

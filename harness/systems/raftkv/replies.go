@@ -107,6 +107,13 @@ func (s *System) checkReply(reply *http.Response, body []byte) string {
 		s.inspect(reply, body)
 	}
 
+	if reply.StatusCode == http.StatusOK {
+		s.noteServing(reply.Header.Get("Raft-Cluster"), reply.Header.Get("Raft-Served-By"))
+	}
+	if violation := s.clusters.takeViolation(); violation != "" { // also that of a status, which has no result of its own
+		return violation
+	}
+
 	in := situation{Request: reply.Request, ownCluster: s.isOwnCluster(), mayForgetKey: s.mayForgetKeys()}
 	in.redirects = s.flags.value("not-leader") == "redirect"
 	problem := in.problemOf(reply, body)

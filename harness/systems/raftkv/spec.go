@@ -7,6 +7,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/deployment"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/sets"
 )
 
@@ -21,6 +22,10 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 		args = append(args, "--snapshot-entries", "50", "--tail-entries", "10")
 	}
 	args = append(args, s.joinArgs(self, all)...)
+	hasServed := s.seen.Load() > 0
+	if s.deployment.HoldsLevel && !hasServed {
+		args = append(args, "--hold-format-level", previousLevel)
+	}
 	if self.PeerProxy != "" {
 		args = append(args, "--peer-proxy", self.PeerProxy)
 	}
@@ -40,11 +45,19 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	return spec
 }
 
+// previousLevel is the format level of the previous release.
+const previousLevel = "9"
+
 // joinArgs returns the flags with which a node finds or bootstraps its cluster. With Compose, they stay the same at each restart.
 func (s *System) joinArgs(self harness.Node, all []harness.Node) []string {
 	everyone := strings.Join(sets.Map(all, func(n harness.Node) string { return n.Address }), ",")
+	join, _ := s.joins.Load(self.Name)
 
 	switch {
+	case join == runbook.JoinNobody:
+		return nil
+	case join == runbook.JoinItself:
+		return []string{"--join", self.Address}
 	case s.deployment.Start == deployment.Compose:
 		return []string{"--join", everyone, "--bootstrap"}
 	case s.deployment.Start == deployment.Expect:
@@ -58,7 +71,9 @@ func (s *System) joinArgs(self harness.Node, all []harness.Node) []string {
 }
 
 // Files returns the tokens and certificates of the deployment.
-func (s *System) Files(node string) map[string][]byte { return s.deployment.Files(node) }
+func (s *System) Files(node string) map[string][]byte {
+	return s.deployment.Files(node, deployment.Rotation(s.rotation.Load()))
+}
 
 // nodeFlags are arguments of raftd.
 type nodeFlags []string

@@ -71,7 +71,7 @@ func (q *ExitQueue[T]) Take() []T {
 
 var (
 	joins = regexp.MustCompile(`(?i)\bjoin(ing|.?cluster)?\b`)
-	fails = regexp.MustCompile(`(?i)fail|cannot|can't|could ?n|unable|error|fatal|panic|refused|not? (the )?leader`)
+	fails = regexp.MustCompile(`(?i)fail|cannot|can't|could ?n|unable|error|fatal|panic|refused|tried for|not? (the )?leader`)
 )
 
 // SaysJoinFailed reports whether the last words of a node are that it could not join its cluster.

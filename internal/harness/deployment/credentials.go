@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"strings"
 	"time"
 )
 
@@ -43,28 +44,40 @@ func (d Deployment) ApplicationToken() string {
 	return applicationToken
 }
 
-// Files returns the files that [Deployment.Args] names, by path.
-func (d Deployment) Files(node string) map[string][]byte {
+// CredentialFiles returns a pattern for the paths of [Deployment.Files], or an empty string if there are none.
+func (d Deployment) CredentialFiles() string {
+	if d.Tokens == Open && !d.TLS {
+		return ""
+	}
+	return "/etc/raftd/*"
+}
+
+// Files returns the files that [Deployment.Args] names, by path. Each list of tokens ends with that of the lab's clients, which never changes.
+func (d Deployment) Files(node string, r Rotation) map[string][]byte {
 	files := map[string][]byte{}
 	if d.Tokens != Open {
-		files[tokenFile] = []byte(fullToken + "\n")
-		files[appTokenFile] = []byte(applicationToken + "\n")
-		files[rightsFile] = fmt.Appendf(nil, `[{"name": "lab", "token": %q, "write": ["*"]}]`, applicationToken)
+		var rights []string
+		for _, token := range r.tokens(applicationToken) {
+			rights = append(rights, fmt.Sprintf(`{"name": "lab", "token": %q, "write": ["*"]}`, token))
+		}
+		files[rightsFile] = []byte("[" + strings.Join(rights, ", ") + "]")
+		files[tokenFile] = []byte(strings.Join(r.tokens(fullToken), "\n") + "\n")
+		files[appTokenFile] = []byte(strings.Join(r.tokens(applicationToken), "\n") + "\n")
 	}
 	if !d.TLS {
 		return files
 	}
 
-	ca := newIdentity("ca")
-	ca.certificate.IsCA = true
-	ca.certificate.BasicConstraintsValid = true
-	ca.certificate.KeyUsage = x509.KeyUsageCertSign
-	own := newIdentity(node)
+	own := newIdentity(fmt.Sprint(node, "-", r.issuing()))
+	own.certificate.NotAfter = r.Expiry()
 	own.certificate.DNSNames = []string{node}
 	own.certificate.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 
-	files[caFile] = ca.sign(ca)
-	files[certificateFile] = ca.sign(own)
+	for _, generation := range r.trusted() {
+		ca := newCA(generation)
+		files[caFile] = append(files[caFile], ca.sign(ca)...)
+	}
+	files[certificateFile] = newCA(r.issuing()).sign(own)
 	files[keyFile] = encode("PRIVATE KEY")(x509.MarshalPKCS8PrivateKey(own.key))
 	return files
 }
@@ -80,8 +93,16 @@ func newIdentity(name string) identity {
 	seed := sha256.Sum256([]byte(name))
 	return identity{ed25519.NewKeyFromSeed(seed[:]), &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(seed[:8]), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2101, 1, 1, 0, 0, 0, 0, time.UTC),
+		NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2201, 1, 1, 0, 0, 0, 0, time.UTC),
 	}}
+}
+
+func newCA(generation int) identity {
+	ca := newIdentity(fmt.Sprint("ca-", generation))
+	ca.certificate.IsCA = true
+	ca.certificate.BasicConstraintsValid = true
+	ca.certificate.KeyUsage = x509.KeyUsageCertSign
+	return ca
 }
 
 // sign returns the certificate of the subject in PEM.

@@ -23,6 +23,11 @@ import (
 // own limits, and a fast machine.
 type Deployment struct {
 	Start Start
+	// Staggered starts the nodes in a drawn order, and kills, pauses or isolates some while they form the cluster. Compose and
+	// Expect imply it, because their nodes may exit while they wait for each other.
+	Staggered bool
+	// HoldsLevel starts the cluster in the middle of an upgrade: each node has --hold-format-level until its first restart.
+	HoldsLevel bool
 
 	// The flags of raftd. Zero is the adapter's default.
 	Memory          Size
@@ -118,6 +123,8 @@ func (d *Deployment) settings() *flag.FlagSet {
 	s := flag.NewFlagSet("", flag.ContinueOnError)
 
 	s.Var(choice[Start]{&d.Start, []Start{Compose, Expect}}, "start", "compose or expect")
+	s.BoolVar(&d.Staggered, "staggered", false, "true or false")
+	s.BoolVar(&d.HoldsLevel, "hold-level", false, "true or false")
 	s.Var(&d.Memory, "memory", size)
 	s.IntVar(&d.SnapshotEntries, "snapshot-entries", 0, number)
 	s.DurationVar(&d.Election, "election", 0, duration)

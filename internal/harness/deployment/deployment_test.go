@@ -61,7 +61,7 @@ func TestOnlyPatientClientsGetSlowMachines(t *testing.T) {
 }
 
 func TestTheCAVouchesForANode(t *testing.T) {
-	files := Deployment{TLS: true}.Files("n2")
+	files := Deployment{TLS: true}.Files("n2", 0)
 	pair, err := tls.X509KeyPair(files[certificateFile], files[keyFile])
 	if err != nil {
 		t.Fatal(err)
@@ -74,9 +74,28 @@ func TestTheCAVouchesForANode(t *testing.T) {
 	}
 }
 
+func TestNodesOneStepOfARotationApartTrustEachOther(t *testing.T) {
+	d := Deployment{TLS: true}
+	for step := range Rotation(2 * rotationSteps) {
+		for own, peers := range map[Rotation]Rotation{step: step + 1, step + 1: step} {
+			files := d.Files("n2", own)
+			pair, err := tls.X509KeyPair(files[certificateFile], files[keyFile])
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			roots := x509.NewCertPool()
+			roots.AppendCertsFromPEM(d.Files("n1", peers)[caFile])
+			if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
+				t.Errorf("a node at step %d rejects one at step %d: %v", peers, own, err)
+			}
+		}
+	}
+}
+
 func TestEachRunGetsTheSameFiles(t *testing.T) {
 	d := Deployment{TLS: true, Tokens: RightsToken}
-	if first := d.Files("n1"); !reflect.DeepEqual(first, d.Files("n1")) {
+	if first := d.Files("n1", 0); !reflect.DeepEqual(first, d.Files("n1", 0)) {
 		t.Error("the files differ")
 	}
 }

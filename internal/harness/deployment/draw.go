@@ -12,6 +12,7 @@ import (
 func Draw(random *rand.Rand, isPatient bool) Deployment {
 	d := Deployment{
 		Start:           pick(random, FirstNode, Compose, Compose, Expect),
+		Staggered:       true,
 		Memory:          pick(random, 0, 64*MiB, 64*MiB, 128*MiB),
 		SnapshotEntries: pick(random, 0, 0, 20),
 		JoinTimeout:     pick(random, 0, 3*time.Second),

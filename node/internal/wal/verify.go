@@ -48,7 +48,7 @@ func Verify(fsys vfs.FS, dir string, w io.Writer) (Recovered, error) {
 	fmt.Fprintf(out, "node         %v of cluster %v, created with the address %s\n", s.identity.ID, s.identity.Cluster, s.identity.Address)
 	fmt.Fprintf(out, "term %d, vote %v\n", s.state.Term, s.state.Vote)
 	if len(s.entries) == 0 {
-		fmt.Fprintf(out, "entries      none; the next is %d\n", s.last.Index+1)
+		fmt.Fprintf(out, "entries      none; the next is %d, after an entry of term %d\n", s.last.Index+1, s.last.Term)
 	} else {
 		fmt.Fprintf(out, "entries      %d to %d, of terms %d to %d\n", s.base.Index+1, s.last.Index, s.entries[0].Term, s.last.Term)
 	}

@@ -40,7 +40,7 @@ func TestVerifyReportsWhatOpenWouldFind(t *testing.T) {
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	said, err = verified(t, fsys)
-	if err != nil || !strings.Contains(said, "in use") || !strings.Contains(said, "none; the next is 1") {
+	if err != nil || !strings.Contains(said, "in use") || !strings.Contains(said, "none; the next is 1, after an entry of term 0") {
 		t.Fatalf("Verify returned %v (want no error), and must print that the empty log is in use:\n%s", err, said)
 	}
 	must(t, l.Append(nil, entries(1, 1, "torn")))

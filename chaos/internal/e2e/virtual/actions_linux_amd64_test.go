@@ -44,7 +44,7 @@ func TestAFaultHasOneVerdictAsALineAndAsAnActionOrPackageChainSaysWhyNot(t *test
 
 	lines := []string{"one-way leader direction=in", "bridge follower"}
 	for _, kind := range fault.Kinds() {
-		if kind != fault.Chain && kind != fault.Idle { // a plan cannot have them
+		if kind != fault.Chain && kind != fault.Idle && !kind.FollowsGuide() { // a plan cannot have them
 			lines = append(lines, string(kind)+" leader")
 		}
 	}

@@ -29,6 +29,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/sets"
 )
 
@@ -43,6 +44,8 @@ type Scenario struct {
 	sequels  []string           // further plans, which not each store can follow; they need nothing that the first does not
 	lines    string             // a schedule of other faults, in place of a plan
 	template *schedule.Scenario // or a schedule whose times are drawn
+	// draw returns a schedule whose faults are drawn too.
+	draw func(seed uint64, guide runbook.Guide, c Cluster) schedule.Schedule
 	// held is a plan that repeats the one-way cut of the lines in virtual time, with fault.HoldsMessages. Dropped packets soon silence
 	// TCP in both directions, so they alone would not show a missing CheckQuorum.
 	held string
@@ -90,13 +93,14 @@ func Runnable() []Scenario {
 
 // Cluster is what decides whether a scenario fits.
 type Cluster struct {
-	Nodes      int
-	Status     bool // the system tells its leader
-	Virtual    bool
-	Plans      bool                  // the lab can execute a plan at it
-	NoFailover bool                  // see harness.Pace
-	Unsized    bool                  // no workload of the system writes registers, whose values the clients can pad
-	Has        func(fault.Kind) bool // the type of fault is possible, promised and selected
+	Nodes        int
+	Status       bool // the system tells its leader
+	Virtual      bool
+	Plans        bool                  // the lab can execute a plan at it
+	NoFailover   bool                  // see harness.Pace
+	Unsized      bool                  // no workload of the system writes registers, whose values the clients can pad
+	KeepsCluster bool                  // the clients cannot follow a restore
+	Has          func(fault.Kind) bool // the type of fault is possible, promised and selected
 }
 
 // Plan is empty if the scenario has no chain of leaders.
@@ -191,11 +195,22 @@ func (s Scenario) ScheduleOn(b control.Able, system harness.System, seed uint64,
 		return s.template.ScheduleOn(context.Background(), b, system, seed)
 	}
 
+	if s.draw != nil {
+		return s.drawn(seed, runbook.GuideOf(system), c), nil
+	}
+
 	voter, declares := harness.Capability[control.PreVoter](system)
 	if declares && voter.PreVotes() {
 		s.sequels = slices.DeleteFunc(slices.Clone(s.sequels), needsRival)
 	}
 	return s.Schedule(seed, c), nil
+}
+
+func (s Scenario) drawn(seed uint64, guide runbook.Guide, c Cluster) schedule.Schedule {
+	run := s.draw(seed, guide, c)
+	run.Seed = seed
+	run.Load = s.Load()
+	return run
 }
 
 // needsRival reports whether a plan waits for a second candidate in one term, which pre-vote prevents.
@@ -205,6 +220,10 @@ func needsRival(plan string) bool {
 
 // Schedule returns one run of a scenario of the hunt.
 func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
+	if s.draw != nil {
+		return s.drawn(seed, nil, c)
+	}
+
 	lines := s.lines
 	if s.plan != "" {
 		lines = s.chainLines(c)

@@ -168,6 +168,9 @@ var tours = []Scenario{
 			at 39.5s disk-full leader for 900ms
 			at 46s replace leader for 900ms
 			end 53s`},
+	{Name: "operator", Subject: "general", tour: true,
+		Does: "the seed draws procedures and mistakes from raftd's operator's guide, and interrupts them; virtual time only",
+		load: schedule.Load{Clients: 6, Keys: 4, Rate: 30, Calm: 12}, draw: drawOperator},
 }
 
 // bursts has few keys, so that the clients meet, and saves its operations for the moments around the faults.

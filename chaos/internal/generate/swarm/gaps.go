@@ -112,7 +112,7 @@ func paramsBeyond(f fault.Fault, others []fault.Fault) (text string) {
 func (s *Space) unwanted(kind fault.Kind) string {
 	rule := types[kind]
 	switch {
-	case kind == fault.Idle, kind == fault.Chain: // the scenarios have chains
+	case kind == fault.Idle, kind == fault.Chain, kind.FollowsGuide(): // the scenarios have chains and procedures
 		return ""
 	case len(s.Only) > 0:
 		return scope.Unnamed

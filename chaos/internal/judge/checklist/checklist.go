@@ -43,6 +43,7 @@ const (
 	Destinations  = "declared destinations"
 	Replies       = "declared replies"
 	ServiceExits  = "declared exits"
+	Procedures    = "operator's procedures"
 	Records       = "records"
 	Load          = "load"
 	Run           = "run"
@@ -156,7 +157,7 @@ var all = []Check{
 			"other command explains this; or an up-to-date voter disagrees with its leader about the membership"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
-		FailsIf:  "a reply reports an internal error; for raftd, also any reply or Go client result that the API rules out"},
+		FailsIf:  "a reply reports an internal error; for raftd, also any reply or Go client result that the API rules out, and a second cluster"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: anomaly.Crashed,
 		Headline: "A node reported a bug in its log.",
 		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an uncaught exception, and " +
@@ -168,6 +169,10 @@ var all = []Check{
 		Headline: "A node exited unexpectedly.",
 		FailsIf: "a node exits unexpectedly, even if a restart policy brings it back; " +
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
+	{Name: Procedures, Class: Safety, Excuse: Certain,
+		Headline: "The system contradicted its operator's guide.",
+		FailsIf: "a step of `restore`, `rotate` or `wrong-volume` doesn't have the result that raftd's guide promises, or a joining " +
+			"node of raftd gives up after a leader has contacted it"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		Headline: "The run left containers or processes behind.",
 		FailsIf:  "the run leaves containers or processes behind"},

@@ -76,12 +76,12 @@ func (m *Model) withRecovery(during control.Interval) control.Interval {
 }
 
 // clearCut has the faults that leave each node and link either working or not, so that the states of the cluster say who could serve.
-var clearCut = []fault.Kind{fault.Partition, fault.OneWay, fault.Crash, fault.Pause, fault.PowerCut, fault.Transfer}
+var clearCut = []fault.Kind{fault.Partition, fault.OneWay, fault.Crash, fault.Pause, fault.PowerCut, fault.Transfer, fault.WrongVolume}
 
 // unsettledBy returns the times in which a fault could cause an election: the start and the heal of a clear-cut one, and all of any other.
 func (m *Model) unsettledBy(f fault.Record) (times []control.Interval) {
 	whole := record.EffectOf(f).Interval
-	endsSilently := f.Fault.Kind == fault.PowerCut || f.Fault.MayRestart() && len(f.With.Cut) > 0
+	endsSilently := f.CutsPower() || f.Fault.MayRestart() && len(f.With.Cut) > 0
 	if endsSilently {
 		times = append(times, control.Interval{From: whole.To, To: whole.To + m.rec.Guarantees.NoticesSilenceWithin})
 	}
@@ -89,6 +89,8 @@ func (m *Model) unsettledBy(f fault.Record) (times []control.Interval) {
 	switch {
 	case f.Evidence.Waits || f.Fault.Kind.Type().Impact.Forgets: // its effects have no end
 		return append(times, control.Interval{From: f.From, To: intervals.Always.To})
+	case f.Fault.Kind == fault.Rotate: // it must disturb nothing
+		return times
 	case !slices.Contains(clearCut, f.Fault.Kind):
 		return append(times, whole)
 	case (isHandover(f) || f.SparesLeader()) && m.isAlone(f):

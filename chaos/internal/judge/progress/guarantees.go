@@ -109,7 +109,7 @@ func (g *guarantees) mayUseDeadConnection(op *operation) bool {
 
 	return slices.ContainsFunc(g.rec.Injections(), func(f fault.Record) bool {
 		isRecent := f.From <= op.Call && op.Call < record.EffectOf(f).To+idleConnectionMax
-		isReset := f.Fault.Kind == fault.PowerCut && !g.rec.Hangs(op)
+		isReset := f.CutsPower() && !g.rec.Hangs(op)
 		return isRecent && (isReset || f.Fault.HitsClients() || f.Fault.Kind == fault.NewAddress || f.Fault.Kind == fault.PowerOff)
 	})
 }

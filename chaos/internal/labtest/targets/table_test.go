@@ -97,6 +97,9 @@ var table = []row{
 	{fault: "burst", only: "all", inContainers: "needs an application with a load", inVirtualTime: "needs an application with a load"},
 	{fault: "step", only: "all", inContainers: "only an application has steps", inVirtualTime: "only an application has steps"},
 	{fault: "second-copy", inContainers: "only an application has steps", inVirtualTime: "only an application has steps"},
+	{fault: "restore", only: "all", inContainers: cannot, inVirtualTime: cannot},
+	{fault: "rotate", only: "all", inContainers: cannot, inVirtualTime: cannot},
+	{fault: "wrong-volume", inContainers: cannot, inVirtualTime: cannot},
 	{fault: "drain", inContainers: cannot, inVirtualTime: cannot},
 	{fault: "power-off", inContainers: cannot, inVirtualTime: cannot},
 }

@@ -77,6 +77,7 @@ const (
 	OldBuild  Kind = "old-build"  // the node has said that its build is too old
 	Removal   Kind = "removal"    // the lab has asked for the removal of the node, and has not seen it return
 	Joining   Kind = "joining"    // the node is no member yet
+	Mistake   Kind = "mistake"    // the lab runs the node on the wrong data, or beside a node of another cluster
 	Starting  Kind = "starting"   // the load has not begun, and the node may miss its peers
 	AnyFault  Kind = "any-fault"  // it excuses no exit, but a declared one may repeat meanwhile
 )

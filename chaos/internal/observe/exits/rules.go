@@ -37,6 +37,7 @@ const (
 var rules = []rule{
 	{kind: Stuck, verdict: Killed, fits: Exit.isKill, grace: reportMax},
 	{kind: Kill, verdict: Injected, words: "by SIGKILL", lasts: true, fits: Exit.isKill, grace: reportMax},
+	{kind: Mistake, verdict: Injected, words: "after an operator's mistake", lasts: true, fits: Exit.isRefusal},
 
 	// A store may keep the error of a background write until it needs the file.
 	{kind: DiskError, verdict: Excused, words: "after a disk error", fits: Exit.mayBeChosen, grace: shutdownMax,
@@ -93,6 +94,8 @@ func anyExit(Exit) bool { return true }
 func (e Exit) signal() syscall.Signal { return syscall.Signal(e.Code - 128) }
 
 func (e Exit) isKill() bool { return e.signal() == syscall.SIGKILL }
+
+func (e Exit) isRefusal() bool { return e.Code == 1 && len(e.Reports) == 0 }
 
 func (e Exit) isClean() bool { return e.Code == 0 }
 
