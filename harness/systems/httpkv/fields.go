@@ -72,13 +72,12 @@ func (f field) isData() bool {
 	return f.isNamed(identityName) || f.isNamed(leaderName) || hasPosition
 }
 
-// mayTell reports whether another value in this field of a pattern could give a reply another meaning.
-func (f field) mayTell() bool {
-	if f.isNumber() {
-		return f.isNamed(codeName)
-	}
-	return f.unquoted() != "*" && !f.isNamed(extraName)
-}
+// mayTell reports whether another value in this field of a pattern could give a reply another meaning. That holds for each value that has
+// stayed constant, since a pattern has a wildcard for one that has varied, and for an ID, a term or a position.
+func (f field) mayTell() bool { return f.unquoted() != "*" && !f.isNamed(extraName) }
+
+// isCodeOrCount reports whether only more replies can show if a field is data.
+func (f field) isCodeOrCount() bool { return f.isNumber() && !f.isData() }
 
 var (
 	successField = regexp.MustCompile(`(?i)^"(is_?)?(ok|success(ful)?|succeeded)"\s*:\s*true|:\s*"(\w+_)?(ok|success)"$`)

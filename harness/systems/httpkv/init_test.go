@@ -72,7 +72,31 @@ func TestInitLeavesTheHeaderOutOfItsPatterns(t *testing.T) {
 	p := startWithHeaders(t)
 	p.initialise(t)
 
-	p.wantLines(t, map[string]string{"confirmed": "put OK, delete OK", "missing": `OK "kvs":[]`})
+	p.wantLines(t, map[string]string{"confirmed": "put OK, delete OK", "missing": `OK "kvs":[],"more":false,"count":"0"`})
+}
+
+func TestInitKeepsAConstantNumberButNeitherASizeNorAShard(t *testing.T) {
+	proto := grpctest.Write(t, `
+message Key { string key = 1; } message Pair { string key = 1; string value = 2; } message Read { string value = 1; }
+message Done { int32 written = 1; int32 size = 2; int32 shard = 3; }`+threeMethods)
+	var mu sync.Mutex
+	data := map[any]string{}
+	handle := func(_ context.Context, method string, request map[string]any) (string, error) {
+		mu.Lock()
+		defer mu.Unlock()
+
+		value, _ := request["value"].(string)
+		if method == "Get" {
+			return fmt.Sprintf(`{"value":%q}`, data[request["key"]]), nil
+		}
+		data[request["key"]] = value
+		return fmt.Sprintf(`{"written":1,"size":%d,"shard":%d}`, len(value), len(data)/4%3), nil
+	}
+	endpoint := grpctest.Server{Proto: proto, Handle: handle}.Start(t)
+	p := grpcProject{cluster: twoNodes{endpoints: map[string]string{"n1": endpoint, "n2": endpoint}}, lines: map[string][]string{"proto": {proto}}}
+	p.initialise(t)
+
+	p.wantLines(t, map[string]string{"confirmed": `put OK "written":1, delete OK "written":1,"size":0`})
 }
 
 func TestInitWidensAPatternThatHasTheIDOfOneNode(t *testing.T) {

@@ -47,7 +47,7 @@ func (t *trial) tryWriter(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	all, err := t.observe(ctx, t.put.node, true)
+	all, err := t.observeAgain(ctx)
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,29 @@ func (t *trial) tryWriter(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// repeatsForNumbers is how often a trial repeats its observations if the replies have numbers. The number of a key's shard, for example,
+// often stays the same for a few keys.
+const repeatsForNumbers = 7
+
+// observeAgain repeats the observations at the writer, each time with a new key and longer values.
+func (t *trial) observeAgain(ctx context.Context) (all []observation, err error) {
+	repeats := 1
+	hasNumber := func(o observation) bool { return slices.ContainsFunc(fieldsIn(o.reply.text()), field.isCodeOrCount) }
+	if slices.ContainsFunc(t.observed, hasNumber) {
+		repeats = repeatsForNumbers
+	}
+
+	for range repeats {
+		t.padding += "x"
+		seen, err := t.observe(ctx, t.put.node, true)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, seen...)
+	}
+	return all, nil
 }
 
 const getOfNewKey = "a get of a key that does not exist"
@@ -265,7 +288,8 @@ func (t *trial) examplesFor(o observation, all []observation) examples {
 	}
 
 	if m, isKnown := t.store.knownMethod(o.op.Kind); isKnown && o.reply.status.isPositive() {
-		e.hasAllFields, e.zeroEnums = m.WritesAllFields(), m.ZeroEnums()
+		e.hasAllFields = m.WritesAllFields()
+		e.zeroEnums = m.ZeroEnums()
 	}
 	return e
 }
@@ -285,16 +309,17 @@ func (t *trial) patternFor(m meaning, e examples) (pattern string, isSettled boo
 		return pattern, false
 	}
 
-	// A reply of nothing but data, such as an index, is a success if the store is seen to refuse with another status. An object can also
-	// refuse with a field.
-	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && !put.reply.status.isPositive() })
-	if isStandard || got.isEmpty() || hasLiteral(pattern) || refusesByStatus {
+	if isStandard || got.isEmpty() || hasLiteral(pattern) {
 		return pattern, true
 	}
 	if m == confirmed && !slices.ContainsFunc(fieldsIn(pattern), field.mayTell) {
 		pattern = e.withoutFailedIndex(pattern)
 	}
-	return pattern, strings.HasPrefix(got.text(), "{")
+
+	// A reply of nothing but data, such as an index, is a success if the store is seen to refuse with another status. An object can also
+	// refuse with a field.
+	refusesByStatus := slices.ContainsFunc(t.puts, func(put exchange) bool { return put.reply != nil && !put.reply.status.isPositive() })
+	return pattern, refusesByStatus || strings.HasPrefix(got.text(), "{")
 }
 
 // learn adds an item to the trial's description. Only a thorough trial asks for an item that is not required.

@@ -48,7 +48,8 @@ func (e examples) shortestPattern(m meaning) (best string) {
 		}
 
 		if matched := sets.Filter(e.other, it.matches); best == "" || len(matched) < len(confused) {
-			best, confused = pattern, matched
+			best = pattern
+			confused = matched
 		}
 	}
 
@@ -62,16 +63,20 @@ func (e examples) shortestPattern(m meaning) (best string) {
 // candidates returns patterns from the shortest to the longest.
 func (e examples) candidates(m meaning) (patterns []string) {
 	status := e.same[0].status
-	whole, withHints := e.common(noField), e.common(isUnsetHint)
+	whole := e.common(noField)
+	withHints := e.common(isUnsetHint)
 	addPart := func(text string, needs func(field) bool) {
 		patterns = append(patterns, strings.TrimSpace(fmt.Sprint(status, " ", escaped(span(text, needs)))))
 	}
 
-	// Once the store has said what it means, an empty field adds nothing, except for the one that would have the error.
+	// Once the store has said what it means, an empty text or list adds nothing, except for the one that would have the error.
 	states := func(f field) bool { return f.states(m) && !slices.Contains(e.zeroEnums, f.text) }
 	isStated := strings.HasPrefix(whole, "{") && slices.ContainsFunc(fieldsIn(whole), states)
 	if isStated {
-		addPart(whole, func(f field) bool { return f.mayTell() && (!f.isUnset() || f.isBool() || f.isNamed(codeName)) })
+		addPart(whole, func(f field) bool {
+			isEmpty := f.isUnset() && !f.isBool() && !f.isNumber()
+			return f.mayTell() && (!isEmpty || f.isNamed(codeName))
+		})
 	}
 	if isStated || e.hasAllFields {
 		addPart(whole, field.mayTell)
@@ -159,13 +164,15 @@ func excluding(pattern string, unwanted, wanted []reply) string {
 // withoutFailedIndex adds exceptions to a pattern that has no constant. A store that replies with nothing but a growing number may put
 // 0 or -1 there if the write has failed.
 func (e examples) withoutFailedIndex(pattern string) string {
-	first, last := parseDocument(e.same[0].body), parseDocument(e.same[len(e.same)-1].body)
+	first := parseDocument(e.same[0].body)
+	last := parseDocument(e.same[len(e.same)-1].body)
 	for _, f := range fieldsIn(e.same[0].text()) {
 		before, _ := first.number(f.name)
 		after, _ := last.number(f.name)
 		if 0 < before && before < after && !f.isNamed(identityName) {
 			label := strings.TrimSuffix(f.text, f.value)
-			zero, negative := strings.Replace(f.value, f.unquoted(), "0", 1), strings.Replace(f.value, f.unquoted(), "-1", 1)
+			zero := strings.Replace(f.value, f.unquoted(), "0", 1)
+			negative := strings.Replace(f.value, f.unquoted(), "-1", 1)
 			return strings.Replace(pattern, " !"+label+zero, "", 1) + " !" + label + zero + " !" + label + negative
 		}
 	}

@@ -30,7 +30,7 @@ var patternCases = map[string]patternCase{
 	},
 	"an empty list": {
 		means: missing, same: []string{`OK {"header":{"member_id":"7"},"kvs":[],"more":false,"count":"0"}`},
-		want: `OK "kvs":[]`, laterOther: `OK {"header":{"member_id":"7"},"kvs":[{"value":"eA=="}],"more":false,"count":"1"}`,
+		want: `OK "kvs":[],"more":false,"count":"0"`, laterOther: `OK {"header":{"member_id":"7"},"kvs":[{"value":"eA=="}],"more":false,"count":"1"}`,
 	},
 	"a place for an error": {
 		means: missing, same: []string{`OK {"found":false,"term":"3","error":""}`},
@@ -49,8 +49,16 @@ var patternCases = map[string]patternCase{
 		want: `OK "retcode":0`, laterOther: `OK {"retcode":2,"index":"7"}`,
 	},
 	"a stated success": {
-		means: confirmed, same: []string{`200 {"shard":3,"success":true,"hint":""}`},
+		means: confirmed, same: []string{`200 {"shard":3,"success":true,"hint":""}`, `200 {"shard":1,"success":true,"hint":""}`},
 		want: `200 "success":true`, later: `200 {"shard":4,"success":true}`, laterOther: `200 {"shard":3,"success":false,"hint":""}`,
+	},
+	"a constant number with an unknown name": {
+		means: confirmed, same: []string{`OK {"written":1,"term":2}`, `OK {"written":1,"term":2}`},
+		want: `OK "written":1`, later: `OK {"written":1,"term":3}`, laterOther: `OK {"written":0,"term":2}`,
+	},
+	"a constant number beside a stated success": {
+		means: confirmed, same: []string{`200 {"ok":true,"queued":0}`, `200 {"ok":true,"queued":0}`},
+		want: `200 "ok":true,"queued":0`, laterOther: `200 {"ok":true,"queued":1}`,
 	},
 	"a second flag": {
 		means: confirmed, same: []string{`200 {"ok":true,"pending":false}`},

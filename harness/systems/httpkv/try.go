@@ -96,6 +96,7 @@ type trial struct {
 	absent   exchange   // a get of a key that does not exist
 	observed []observation
 	last     exchange
+	padding  string // of new values, so that a size in a reply varies
 
 	// loss describes a confirmed write that reads don't show. Once a pass has proven the description, it is a bug of the store.
 	loss error
@@ -211,7 +212,7 @@ func (t *trial) write(ctx context.Context, node string, kind linearizability.Kin
 		op.Expect = expect
 	}
 	if kind != linearizability.Delete {
-		op.Value = fmt.Sprintf("value-%06d", t.store.nextID()%1e6)
+		op.Value = fmt.Sprintf("value-%06d%s", t.store.nextID()%1e6, t.padding)
 	}
 	return t.do(ctx, node, op)
 }
