@@ -26,18 +26,26 @@ func SetHTTPField(path, name, line string) error {
 		}
 		maps.Copy(section[key.Value].(map[string]any), field)
 
-		from := lastLine(api)
-		to := from
-		if old, value := child(api, name); old != nil {
-			from = old.Line - 1
-			to = lastLine(value)
-			line = strings.TrimSpace(line + " " + value.LineComment)
+		indent := strings.Repeat(" ", api.Column-1)
+		old, value := child(api, name)
+		if old == nil {
+			last := fieldText{lines, api.Content[len(api.Content)-2], api.Content[len(api.Content)-1]}
+			return slices.Insert(lines, last.end(), indent+line), nil
 		}
-		return slices.Replace(lines, from, to, strings.Repeat(" ", api.Column-1)+line), nil
+
+		text := fieldText{lines, old, value}
+		replacement := []string{indent + strings.TrimSpace(line+" "+value.LineComment)}
+		if text.isCommentedList() {
+			replacement = text.withItems(itemsOf(line))
+			if _, isList := field[name].([]any); !isList {
+				section[key.Value].(map[string]any)[name] = []any{field[name]}
+			}
+		}
+		return slices.Replace(lines, old.Line-1, text.end(), replacement...), nil
 	})
 }
 
-// DeleteHTTPField deletes a field below http or grpc.
+// DeleteHTTPField deletes a field below http or grpc. The comments in a list of several lines stay.
 func DeleteHTTPField(path, name string) error {
 	return editHTTP(path, func(lines []string, key, api *yaml.Node, section map[string]any) ([]string, error) {
 		old, value := child(api, name)
@@ -46,7 +54,12 @@ func DeleteHTTPField(path, name string) error {
 		}
 
 		delete(section[key.Value].(map[string]any), name)
-		return slices.Delete(lines, old.Line-1, lastLine(value)), nil
+		text := fieldText{lines, old, value}
+		var comments []string
+		if text.isCommentedList() {
+			comments = text.comments()
+		}
+		return slices.Replace(lines, old.Line-1, text.end(), comments...), nil
 	})
 }
 

@@ -35,6 +35,23 @@ func TestInitChangesOneFieldBelowHTTPAndNoOtherLine(t *testing.T) {
 	}
 }
 
+func TestInitKeepsTheCommentsInAListOfSeveralLines(t *testing.T) {
+	const head = "x-raftlab:\n  http:\n"
+	const block = "    missing: # why\n      - 404 # usual\n      # old nodes\n      - '410 #1' # gone\n    # last\n"
+	const flow = "    missing: [ # why\n      404, # usual\n      # old nodes\n      '410 #1', # gone\n    ]\n    # last\n"
+
+	for line, want := range map[string]string{
+		"missing: [404, '410 #1', 200]": strings.Replace(block, "# gone\n", "# gone\n      - 200\n", 1),
+		"missing: 404":                  strings.Replace(block, "- '410 #1' ", "", 1),
+	} {
+		for _, before := range []string{block, flow} {
+			if got, err := edited(t, head+before, "missing", line); err != nil || got != head+want {
+				t.Errorf("with %s, the file is\n%s\nand the error %v", line, got, err)
+			}
+		}
+	}
+}
+
 func TestInitLeavesAFileAloneThatAnEditWouldGiveAnotherMeaning(t *testing.T) {
 	for _, before := range []string{
 		"x-raftlab:\n  http: {get: 'GET /{key}'}\n",
