@@ -28,7 +28,9 @@ func ColumnsOf(requests []Request) Columns {
 		return nil
 	}
 
-	scenario, where, workload := len("SCENARIO"), len("WHERE"), len("WORKLOAD")
+	scenario := len("SCENARIO")
+	where := len("WHERE")
+	workload := len("WORKLOAD")
 	for _, r := range requests {
 		row := Row{Request: r}
 		scenario = max(scenario, len(row.scenario()))

@@ -126,10 +126,7 @@ type State struct {
 // Conduct calls `search` with a context that ends in time for the deadline, and writes the summary. An error of `search` means that it
 // could not begin.
 func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) error) (summary.Summary, error) {
-	s := &State{Hunt: h, Began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
-	s.Summary.Seed = h.Seed
-	s.Summary.Functions = h.Functions
-	s.Summary.Regressions = h.Regressions
+	s := h.newState()
 	s.setWorkers(h.Parallel)
 	s.progress = startProgress(h)
 	defer s.progress.stop()
@@ -140,7 +137,8 @@ func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) 
 	s.End = end
 	err := search(searching, s)
 	if err != nil && len(s.Summary.Findings) == 0 {
-		return s.Summary, errors.Join(err, s.writeUnstarted(err, ctx.Err() != nil))
+		result := s.unstarted(humanize.OneLine(err), ctx.Err() != nil)
+		return s.Summary, errors.Join(err, result.Write(s.Dir))
 	}
 
 	result := s.concluded(ctx.Err() != nil)
@@ -148,10 +146,27 @@ func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) 
 	return result, errors.Join(err, result.Write(h.Dir))
 }
 
-// writeUnstarted leaves CI the results of a hunt whose search could not begin.
-func (s *State) writeUnstarted(cause error, interrupted bool) error {
+// SkipSearch writes the summary of a hunt that ends with its regression tests, because one has failed.
+func (h Hunt) SkipSearch(system string) (summary.Summary, error) {
+	s := h.newState()
+	s.Summary.System = system
+
+	result := s.unstarted(summary.SearchSkipped, false)
+	return result, result.Write(h.Dir)
+}
+
+func (h Hunt) newState() *State {
+	s := &State{Hunt: h, Began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
+	s.Summary.Seed = h.Seed
+	s.Summary.Functions = h.Functions
+	s.Summary.Regressions = h.Regressions
+	return s
+}
+
+// unstarted returns the summary of a hunt whose search has not begun, so that CI has its results.
+func (s *State) unstarted(why string, interrupted bool) summary.Summary {
 	result := s.Summary
-	result.Unstarted = humanize.OneLine(cause)
+	result.Unstarted = why
 	result.Interrupted = interrupted
 	result.Took = time.Since(s.Began)
 	if s.Unseen != nil {
@@ -161,7 +176,7 @@ func (s *State) writeUnstarted(cause error, interrupted bool) error {
 	}
 
 	result.Conclude()
-	return result.Write(s.Dir)
+	return result
 }
 
 // setWorkers sets the number of runs at a time. No run may execute now.

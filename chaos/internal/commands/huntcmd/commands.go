@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/commands/cli"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sorted"
 )
 
 // again returns the command that continues this hunt, without a budget.
@@ -45,17 +46,31 @@ func (h *options) givenWords(except ...string) (words []string) {
 }
 
 // command returns the `raftlab run` that executes a schedule file with the settings of the hunt. It implements hunt.Hunt.Command.
-func (h *options) command(file string) string {
+func (h *options) command(file string) string { return h.commandWith(file, nil) }
+
+// commandWith is command with other values for some flags.
+func (h *options) commandWith(file string, flags map[string]string) string {
 	var needless []string
-	text, _ := os.ReadFile(file) // the command reports a missing file
-	if s, err := schedule.ParseSchedule(bytes.NewReader(text)); err == nil && !s.Upgrades() {
+	if !scheduleIn(file).Upgrades() {
 		needless = []string{"binary-old", "image-old"} // raftlab run would refuse them
 	}
+
 	words := []string{"run", "--schedule", file}
+	for name, value := range sorted.All(flags) {
+		words = append(words, "--"+name, value)
+		needless = append(needless, name)
+	}
 	if baseline := h.baselineFile(); baseline != "" && h.request.Backend == "virtual" { // the seed repeats only with the same start
 		words = append(words, "--baseline", baseline)
 		needless = append(needless, "baseline")
 	}
 
 	return cli.Typed(slices.Concat(words, h.givenWords(needless...)))
+}
+
+// scheduleIn ignores a missing or invalid file, which the plan of its run reports.
+func scheduleIn(file string) schedule.Schedule {
+	text, _ := os.ReadFile(file)
+	s, _ := schedule.ParseSchedule(bytes.NewReader(text))
+	return s
 }

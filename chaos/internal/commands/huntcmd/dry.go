@@ -35,8 +35,12 @@ func (h *options) print(ctx context.Context, stdout io.Writer, p *launch.Plan, s
 	head, runs := preview(ctx, p, space)
 
 	fmt.Fprintf(stdout, "# for: %v\n", h.lasts)
-	for _, regression := range h.regressions {
-		fmt.Fprintf(stdout, "# regression test: %s\n", humanize.Printable(regression.ScheduleFile))
+	for _, r := range h.regressions {
+		text := r.file
+		if r.unfit != nil {
+			text += " doesn't fit, so the hunt can't pass: " + humanize.OneLine(r.unfit)
+		}
+		fmt.Fprintf(stdout, "# regression test: %s\n", humanize.Printable(text))
 	}
 	for _, line := range head {
 		fmt.Fprintf(stdout, "# %s\n", line)

@@ -16,6 +16,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,7 +50,7 @@ type options struct {
 	dryRun   bool
 
 	findings    string // the directory of the regression tests
-	regressions []*launch.Plan
+	regressions []regression
 
 	until     string
 	knownFile string
@@ -81,7 +82,7 @@ func Command(stdout io.Writer) *cobra.Command {
 
 A cluster hunt starts with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only if the lab verified that its
 situation occurred. The hunt also injects random faults and faults at disk calls, and it reproduces and shrinks every failed run.
-Flags such as --clients or --workload fix that value for all runs.
+Flags such as --clients or --workload fix that value for all runs of the search.
 
 An application hunt works through a list of faults, and retries each failure on its own in a fresh copy. It can pass only after the first
 pass, which kills each service and resets each connection unless you exclude them. It stops when the list is done or after ten minutes, and
@@ -149,7 +150,7 @@ func (h *options) register() *pflag.FlagSet {
 		"`directory` with the schedules of fixed bugs, which run before the search and outside --for, or none (default: the project's findings)")
 	s.StringVar(&h.faults, "faults", "",
 		"inject only these faults or fault types, such as 'kill,partition,pause leader' (default: all that apply)")
-	s.BoolVar(&h.UntilFail, "until-fail", false, "stop once the first finding is confirmed and shrunk")
+	s.BoolVar(&h.UntilFail, "until-fail", false, "stop once the first finding is confirmed and shrunk, or a regression test has failed")
 	s.IntVar(&h.Runs, "count", 0, "stop after this many runs with faults (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0,
 		"virtual time only: stop after this much CPU time, not counting the first run and its builds")
@@ -215,7 +216,6 @@ func (h *options) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, erro
 		return nil, h.fields.Blame(err)
 	}
 
-	run.KeepGoing = h.request.KeepGoing // a known failure must not hide another
 	h.regressions, err = h.planRegressions(run, p)
 	return p, err
 }
@@ -254,9 +254,12 @@ func (h *options) do(stdout io.Writer, p *launch.Plan) error {
 	h.Deadline = time.Now().Add(h.lasts)
 
 	var hunted summary.Summary
-	if h.image != "" {
+	switch {
+	case h.UntilFail && slices.ContainsFunc(h.Regressions, summary.Regression.IsFailed):
+		hunted, err = h.SkipSearch(p.Subject())
+	case h.image != "":
 		hunted, err = h.inParts(ctx, stdout, p)
-	} else {
+	default:
 		hunted, err = h.here(ctx, stdout, p)
 	}
 	if hunted.Verdict == "" && ctx.Err() != nil {

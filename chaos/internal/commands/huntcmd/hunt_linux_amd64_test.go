@@ -37,7 +37,7 @@ func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
 		if err != nil || h.request.KeepGoing != keepsGoing {
 			t.Fatalf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
 		}
-		if got := h.regressions[0].KeepGoing; got != keepsGoing {
+		if got := h.regressions[0].plan.KeepGoing; got != keepsGoing {
 			t.Errorf("%s: the regression test has KeepGoing %v", flag, got)
 		}
 	}

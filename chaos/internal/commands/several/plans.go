@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/batch"
@@ -54,37 +53,31 @@ func isSchedule(path string) bool {
 	return strings.EqualFold(filepath.Ext(path), ".txt") && !strings.HasPrefix(filepath.Base(path), ".") && !isFolder(path)
 }
 
-// HasSchedules reports whether Plans would find a schedule in a folder, or an error that it must report.
-func HasSchedules(dir string) bool {
-	if !isFolder(dir) {
-		return false
-	}
-
+// SchedulesIn returns the paths of the schedules in a folder.
+func SchedulesIn(dir string) ([]string, error) {
 	files, err := os.ReadDir(dir)
-	return err != nil || slices.ContainsFunc(files, func(file os.DirEntry) bool { return isSchedule(filepath.Join(dir, file.Name())) })
+	paths := sets.Map(files, func(file os.DirEntry) string { return filepath.Join(dir, file.Name()) })
+	return sets.Filter(paths, isSchedule), err
 }
+
+// NameOf returns the name that a run of a saved schedule has in a table.
+func NameOf(file string) string { return strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)) }
 
 // planFolder returns the plans for each schedule in the folder that --schedule names. Each keeps its seed, and has the name of its file.
 func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	dir := f.ScheduleFile
-	files, err := os.ReadDir(dir)
+	files, err := SchedulesIn(dir)
 	if err != nil {
 		return nil, exit.Usage("--schedule: %w", err)
 	}
 
-	for _, file := range files {
-		extension := filepath.Ext(file.Name())
-		f.ScheduleFile = filepath.Join(dir, file.Name())
-		if !isSchedule(f.ScheduleFile) {
-			continue
-		}
-
+	for _, f.ScheduleFile = range files {
 		ofFile, err := Plans(f, nil)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range ofFile {
-			p.Scenario = strings.TrimSuffix(file.Name(), extension)
+			p.Scenario = NameOf(f.ScheduleFile)
 		}
 		plans = append(plans, ofFile...)
 	}

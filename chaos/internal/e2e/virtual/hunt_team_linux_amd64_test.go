@@ -92,10 +92,18 @@ func TestAHuntRunsTheSchedulesOfFixedBugs(t *testing.T) {
 		}
 	})
 
-	t.Run("one that doesn't fit is refused", func(t *testing.T) {
-		e2e.WriteFiles(t, dir, map[string]string{"findings/renamed.txt": "at 1s kill gone for 2s\n"})
-		if got := hunt(t.TempDir()); got.Code != verdict.ExitUsage || !strings.Contains(got.Stderr, "renamed.txt") {
-			t.Errorf("got %+v", got)
+	e2e.WriteFiles(t, dir, map[string]string{"findings/a-renamed.txt": "at 1s kill gone for 2s\n"})
+	t.Run("one that doesn't fit keeps the hunt from passing", func(t *testing.T) {
+		got := hunt(t.TempDir(), "--findings", filepath.Join(dir, "findings", "a-renamed.txt"))
+		if got.Code != verdict.ExitUnknown || !strings.Contains(got.Stdout, "PASS    the search alone") {
+			t.Errorf("seed 1: %+v", got)
+		}
+	})
+
+	t.Run("--until-fail skips the search after a failure", func(t *testing.T) {
+		got := hunt(t.TempDir(), "--until-fail")
+		if got.Code != verdict.ExitFail || !strings.Contains(got.Stdout, "dead-connection.txt; --until-fail skipped the search") {
+			t.Errorf("seed 1: %+v", got)
 		}
 	})
 }

@@ -19,7 +19,7 @@ func (s *Summary) whatIsBroken() []document.Block {
 	blocks := append([]document.Block{document.Section("What is broken")}, s.regressionBlocks()...)
 
 	switch {
-	case len(s.Findings) > 0 || slices.ContainsFunc(s.Regressions, Regression.isFailed):
+	case len(s.Findings) > 0 || slices.ContainsFunc(s.Regressions, Regression.IsFailed):
 	case s.Verdict != verdict.Pass:
 		blocks = append(blocks, document.Statement("The hunt was inconclusive; the verdict gives the reason."))
 	case len(known) > 0:

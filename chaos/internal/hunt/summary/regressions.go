@@ -13,6 +13,9 @@ import (
 // RegressionsDir is the directory of a hunt that has the runs of its regression tests.
 const RegressionsDir = "regressions"
 
+// SearchSkipped is Summary.Unstarted of a hunt that --until-fail has ended with its regression tests.
+const SearchSkipped = "--until-fail skipped the search"
+
 // Regression is the result of a regression test: a schedule that a team keeps for a fixed bug.
 type Regression struct {
 	File    string          `json:"file"`
@@ -34,7 +37,8 @@ func (r Regression) WithQuestionsOf(run verdict.Result) Regression {
 	return r
 }
 
-func (r Regression) isFailed() bool { return r.Verdict == verdict.Fail && !r.Known }
+// IsFailed reports whether the bug is back.
+func (r Regression) IsFailed() bool { return r.Verdict == verdict.Fail && !r.Known }
 
 func (r Regression) isUndecided() bool {
 	return r.Verdict != verdict.Pass && r.Verdict != verdict.Fail && !r.Known
@@ -52,19 +56,26 @@ func (r Regression) test() verdict.Check {
 
 // weighRegressions lets the regression tests overrule a milder verdict of the search.
 func (s *Summary) weighRegressions() {
-	failed := sets.Map(sets.Filter(s.Regressions, Regression.isFailed), func(r Regression) string { return r.File })
+	failed := sets.Map(sets.Filter(s.Regressions, Regression.IsFailed), func(r Regression) string { return r.File })
 	undecided := slices.IndexFunc(s.Regressions, Regression.isUndecided)
 	search := verdict.Check{Verdict: s.Verdict, Reason: s.Reason}
 	s.overruled = nil
 
 	switch {
+	case len(failed) > 0 && s.Unstarted == SearchSkipped && s.Verdict != verdict.Fail:
+		s.Verdict = verdict.Fail
+		s.Reason = "a fixed bug is back: " + humanize.List(failed) + "; " + SearchSkipped
 	case len(failed) > 0 && s.Verdict == verdict.Fail:
 		s.Reason += "; a fixed bug is back: " + humanize.List(failed)
 	case len(failed) > 0:
-		s.Verdict, s.Reason, s.overruled = verdict.Fail, "a fixed bug is back: "+humanize.List(failed), &search
+		s.Verdict = verdict.Fail
+		s.Reason = "a fixed bug is back: " + humanize.List(failed)
+		s.overruled = &search
 	case undecided >= 0 && s.Verdict == verdict.Pass:
 		r := s.Regressions[undecided]
-		s.Verdict, s.Reason, s.overruled = r.Verdict, fmt.Sprintf("the regression test %s has no verdict: %s", r.File, r.Reason), &search
+		s.Verdict = r.Verdict
+		s.Reason = fmt.Sprintf("the regression test %s has no verdict: %s", r.File, r.Reason)
+		s.overruled = &search
 	}
 }
 
@@ -74,8 +85,9 @@ func (s *Summary) regressionBlocks() (blocks []document.Block) {
 		heading := document.Heading{Level: document.OfFinding, Text: "A fixed bug is back: " + r.File, Grave: true}
 		switch {
 		case r.isUndecided():
-			heading.Text, heading.Grave = "A regression test has no verdict: "+r.File, false
-		case !r.isFailed():
+			heading.Text = "A regression test has no verdict: " + r.File
+			heading.Grave = false
+		case !r.IsFailed():
 			continue
 		}
 		blocks = append(blocks, heading, document.Say("", r.Reason), reportLine(s.runLink(r.Dir), ""), document.Command{Label: "repeat", Text: r.Repeat})
