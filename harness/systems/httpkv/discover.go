@@ -162,6 +162,7 @@ func (d *discovery) findWrite(ctx context.Context, kind linearizability.Kind) {
 		requests[kind] = line
 		t := d.store.with(requests, d.schema).newTrial(d.found.cluster)
 		t.put = d.found.put
+		t.isThorough = true
 
 		_, err := t.observe(ctx, t.put.node, false)
 		if err == nil {

@@ -1,6 +1,7 @@
 package httpkv_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,6 +98,38 @@ message Done { int32 written = 1; int32 size = 2; int32 shard = 3; }`+threeMetho
 	p.initialise(t)
 
 	p.wantLines(t, map[string]string{"confirmed": `put OK "written":1, delete OK "written":1,"size":0`})
+}
+
+func TestInitLearnsAStoreWhoseKeysHaveDifferentLeaders(t *testing.T) {
+	style := grpcStyles["a redirect in a message, and a cas"]
+	style.proto = strings.ReplaceAll(style.proto, "Redirect redirect", "Redirect not_leader")
+	style.refused = `{"not_leader":{"address":"elsewhere"}}`
+	store := &grpcStore{grpcStyle: style, data: map[string]string{}, latest: map[string]float64{}}
+
+	proto := grpctest.Write(t, style.proto)
+	p := grpcProject{cluster: twoNodes{endpoints: map[string]string{}}, lines: map[string][]string{"proto": {proto}}}
+	var mu sync.Mutex
+	nodes := []string{"n1", "n2"}
+	leaders := map[any]string{} // by key
+	for _, node := range nodes {
+		handle := func(ctx context.Context, method string, request map[string]any) (string, error) {
+			mu.Lock()
+			defer mu.Unlock()
+
+			key := request["key"]
+			if leaders[key] == "" && method == "Put" { // so that the first puts find a writer
+				leaders[key] = node
+			}
+			leaders[key] = cmp.Or(leaders[key], nodes[len(leaders)%2])
+			return store.node(leaders[key] == node)(ctx, method, request)
+		}
+		p.cluster.endpoints[node] = grpctest.Server{Proto: proto, Handle: handle}.Start(t)
+	}
+	p.initialise(t)
+
+	p.wantLines(t, map[string]string{
+		"cas": `KV/CompareAndSwap {"key":"{key}","expected":"{expect}","value":"{value}"}`, "follower": `OK "not_leader":{`,
+	})
 }
 
 func TestInitWidensAPatternThatHasTheIDOfOneNode(t *testing.T) {

@@ -110,7 +110,7 @@ func (t *trial) observeOtherNode(ctx context.Context, put exchange) (served, ref
 	if read := t.get(ctx, put.node, t.put.op.Key); read.contains(t.put.op.Value) {
 		served = append(served, observation{exchange: read, means: confirmed})
 		for range 2 {
-			if absent := t.get(ctx, put.node, t.newKey()); absent.reply != nil && !t.mayLackLeader(absent) {
+			if absent := t.get(ctx, put.node, t.newKeyOfWriter(ctx)); absent.reply != nil && !t.mayLackLeader(absent) {
 				served = append(served, observation{absent, missing, getOfNewKey, true})
 			}
 		}
@@ -144,7 +144,7 @@ func (t *trial) withOtherWrites(ctx context.Context, put exchange) []exchange {
 	writes := []exchange{put}
 	for _, kind := range t.store.Kinds() {
 		if kind == linearizability.Delete || kind == linearizability.CAS {
-			writes = append(writes, t.write(ctx, put.node, kind, t.newKey(), "none"))
+			writes = append(writes, t.write(ctx, put.node, kind, t.newKeyOfWriter(ctx), "none"))
 		}
 	}
 	return writes
@@ -153,7 +153,7 @@ func (t *trial) withOtherWrites(ctx context.Context, put exchange) []exchange {
 // observe returns the same situations in the same order each time. A run overwrites no key before its history begins, because no
 // checker would see a stale read.
 func (t *trial) observe(ctx context.Context, node string, overwrites bool) (seen []observation, err error) {
-	key := t.newKey()
+	key := t.newKeyOfWriter(ctx)
 	has := func(kind linearizability.Kind) bool { return slices.Contains(t.store.Kinds(), kind) }
 	failed := func(write exchange, format string) ([]observation, error) {
 		if t.mayLackLeader(write) || t.mayLackLeader(t.last) {
@@ -209,7 +209,7 @@ func (t *trial) observe(ctx context.Context, node string, overwrites bool) (seen
 	}
 
 	if has(linearizability.CAS) && !t.store.usesETags() {
-		refused := t.write(ctx, node, linearizability.CAS, t.newKey(), value)
+		refused := t.write(ctx, node, linearizability.CAS, t.newKeyOfWriter(ctx), value)
 		if t.get(ctx, node, refused.op.Key).contains(refused.op.Value) {
 			return failed(refused, "it writes a key that does not exist")
 		}

@@ -124,7 +124,8 @@ func (t *trial) steps() []func(context.Context) error {
 		return []func(context.Context) error{t.discover}
 	}
 	return []func(context.Context) error{
-		t.findMethods, t.register, t.findWriter, t.tryWriter, t.checkFollower, t.tryOtherNodes, t.checkLearned, t.tryStatus,
+		t.findMethods, t.register, t.findWriter, t.keepToKeysOfWriter, t.tryWriter, t.checkFollower, t.tryOtherNodes, t.checkLearned,
+		t.tryStatus,
 	}
 }
 
@@ -202,8 +203,6 @@ func (t *trial) do(ctx context.Context, node string, op linearizability.Operatio
 	t.last = e
 	return e
 }
-
-func (t *trial) newKey() string { return fmt.Sprint(control.TrialKeyPrefix, t.store.nextID()) }
 
 // write sends a new value.
 func (t *trial) write(ctx context.Context, node string, kind linearizability.Kind, key, expect string) exchange {
@@ -442,7 +441,7 @@ func (t *trial) tryRefusals(ctx context.Context, put exchange) error {
 			continue
 		}
 
-		fresh := t.write(ctx, t.put.node, linearizability.Put, t.newKey(), "")
+		fresh := t.write(ctx, t.put.node, linearizability.Put, t.newKeyOfWriter(ctx), "")
 		if !t.tookEffect(ctx, fresh) {
 			return notServed(fresh)
 		}
