@@ -13,9 +13,12 @@ var (
 	// address matches a port on this machine or at a node, with the character before it and its host.
 	address = regexp.MustCompile(`(^|[=,@/ ;])(localhost|127\.0\.0\.1|0\.0\.0\.0|n\d|):(\d{2,5})\b`)
 	number  = regexp.MustCompile(`^\d{2,5}$`)
+	// oneAddress matches a value that is nothing but an address or its URL.
+	oneAddress = regexp.MustCompile(`^(\w+://)?[\w.]*:\d+$`)
 
 	// These match the names of options.
 	ofOthers   = regexp.MustCompile(`(?i)peers?$|join|cluster$|member|seed|leader|nodes|servers`)
+	advertises = regexp.MustCompile(`(?i)advertis`)
 	forClients = regexp.MustCompile(`(?i)client|api|kv|http|service`)
 	forOthers  = regexp.MustCompile(`(?i)raft|peer|metric|debug|pprof|admin|dash`)
 )
@@ -27,11 +30,16 @@ type port struct {
 	alone        bool // it is the whole value of an option that does not name other nodes
 }
 
+// isOption reports whether a word begins with the name of a flag or of an environment variable.
+func (n *node) isOption(word string) bool {
+	return strings.HasPrefix(word, "-") || slices.Contains(n.variables, word)
+}
+
 func (n *node) namedPorts() (ports []port) {
 	option := ""
 	for _, word := range slices.Concat(n.variables, n.args) {
 		value := word
-		if strings.HasPrefix(word, "-") || slices.Contains(n.variables, word) {
+		if n.isOption(word) {
 			option, value, _ = strings.Cut(word, "=")
 		}
 
@@ -87,21 +95,38 @@ func (c *Cluster) separateHosts() {
 	}
 
 	for _, n := range c.nodes {
-		for _, words := range [][]string{n.variables, n.args} {
-			for i := range words {
-				words[i] = address.ReplaceAllStringFunc(words[i], func(text string) string { return c.withHost(n, text) })
-				if loopback.MatchString(words[i]) {
-					c.doubt("%s is a loopback address, which can't reach other nodes; use n1, n2 and so on as host names", words[i])
-				}
+		c.replaceHosts(n)
+	}
+}
+
+// replaceHosts rewrites the line of a node. A store with an option for the address that it advertises only listens on its other ones,
+// and may need an IP address there, as etcd does.
+func (c *Cluster) replaceHosts(n *node) {
+	hasAdvertised := slices.ContainsFunc(n.namedPorts(), func(p port) bool { return advertises.MatchString(p.option) })
+	option := ""
+	for _, words := range [][]string{n.variables, n.args} {
+		for i, word := range words {
+			value := word
+			if n.isOption(word) {
+				option, value, _ = strings.Cut(word, "=")
+			}
+
+			isForListening := hasAdvertised && !advertises.MatchString(option) && oneAddress.MatchString(value)
+			words[i] = address.ReplaceAllStringFunc(word, func(text string) string { return c.withHost(n, text, isForListening) })
+			if loopback.MatchString(words[i]) {
+				c.doubt("%s is a loopback address, which can't reach other nodes; use n1, n2 and so on as host names", words[i])
 			}
 		}
 	}
 }
 
-func (c *Cluster) withHost(n *node, text string) string {
+func (c *Cluster) withHost(n *node, text string, isForListening bool) string {
 	parts := address.FindStringSubmatch(text)
 	if strings.HasPrefix(parts[2], "n") {
 		return text
+	}
+	if isForListening && n.listensOn(parts[3]) {
+		return parts[1] + "0.0.0.0:" + parts[3]
 	}
 
 	for _, owner := range slices.Concat([]*node{n}, c.nodes) {
