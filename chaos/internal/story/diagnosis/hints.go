@@ -78,9 +78,17 @@ func (c *incident) raftHints(hasCause bool) (hints []string) {
 		hints = append(hints, "The leader's applied index did not move during this write, so it acknowledged the write before applying it. "+
 			"Check that it waits for the commit.")
 	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
-		hints = append(hints, "Adding applied and hash to the status would show which replica diverges first, and when.")
+		fields := "hash"
+		if lacks(func(s harness.Status) bool { return s.Applied > 0 }) {
+			fields = "applied and hash"
+		}
+		hints = append(hints, "Adding "+fields+" to the status would show which replica diverges first, and when.")
 	case lacks(func(s harness.Status) bool { return s.LastIndex > 0 }):
-		hints = append(hints, "Adding commit and last_index to the status would show whether a log loses a committed entry.")
+		fields := "last_index"
+		if lacks(func(s harness.Status) bool { return s.Commit > 0 }) {
+			fields = "commit and last_index"
+		}
+		hints = append(hints, "Adding "+fields+" to the status would show whether a log loses a committed entry.")
 	}
 	return hints
 }
