@@ -35,7 +35,7 @@ var (
 	codeName = regexp.MustCompile(`(^|_)(ok|success|state|code|rc|errors|reason|found|exists|outcome|fail(ed|ure)?|` +
 		`(status|result|ret|return|err|error)(code|no|num|val)?)(_|$)`)
 	leaderName   = regexp.MustCompile(`(^|_)leader`)
-	identityName = regexp.MustCompile(`(^|_)(id|uuid|node|member|server|host|addr|address|by|term|epoch)$`)
+	identityName = regexp.MustCompile(`(^|_)(id|uuid|node|member|server|host|addr|address|by|shard|term|epoch)$`)
 	positionName = regexp.MustCompile(`(^|_)(index|idx|commit|revision|rev|version|seq|offset|time|timestamp|ts|at)$`)
 	// extraName matches what a store returns only on request, or for a range of keys.
 	extraName = regexp.MustCompile(`^(prev|previous|old)(_|$)|^(has_)?more$`)

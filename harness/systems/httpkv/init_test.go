@@ -76,10 +76,10 @@ func TestInitLeavesTheHeaderOutOfItsPatterns(t *testing.T) {
 	p.wantLines(t, map[string]string{"confirmed": "put OK, delete OK", "missing": `OK "kvs":[],"more":false,"count":"0"`})
 }
 
-func TestInitKeepsAConstantNumberButNeitherASizeNorAShard(t *testing.T) {
+func TestInitKeepsAConstantNumberButNeitherASizeNorABucket(t *testing.T) {
 	proto := grpctest.Write(t, `
 message Key { string key = 1; } message Pair { string key = 1; string value = 2; } message Read { string value = 1; }
-message Done { int32 written = 1; int32 size = 2; int32 shard = 3; }`+threeMethods)
+message Done { int32 written = 1; int32 size = 2; int32 bucket = 3; }`+threeMethods)
 	var mu sync.Mutex
 	data := map[any]string{}
 	handle := func(_ context.Context, method string, request map[string]any) (string, error) {
@@ -91,7 +91,7 @@ message Done { int32 written = 1; int32 size = 2; int32 shard = 3; }`+threeMetho
 			return fmt.Sprintf(`{"value":%q}`, data[request["key"]]), nil
 		}
 		data[request["key"]] = value
-		return fmt.Sprintf(`{"written":1,"size":%d,"shard":%d}`, len(value), len(data)/4%3), nil
+		return fmt.Sprintf(`{"written":1,"size":%d,"bucket":%d}`, len(value), len(data)/4%3), nil
 	}
 	endpoint := grpctest.Server{Proto: proto, Handle: handle}.Start(t)
 	p := grpcProject{cluster: twoNodes{endpoints: map[string]string{"n1": endpoint, "n2": endpoint}}, lines: map[string][]string{"proto": {proto}}}

@@ -73,7 +73,7 @@ func (t *trial) tryWriter(ctx context.Context) (err error) {
 	return nil
 }
 
-// repeatsForNumbers is how often a trial repeats its observations if the replies have numbers. The number of a key's shard, for example,
+// repeatsForNumbers is how often a trial repeats its observations if the replies have numbers. The number of a key's hash bucket, for example,
 // often stays the same for a few keys.
 const repeatsForNumbers = 7
 

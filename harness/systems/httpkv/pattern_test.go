@@ -49,8 +49,8 @@ var patternCases = map[string]patternCase{
 		want: `OK "retcode":0`, laterOther: `OK {"retcode":2,"index":"7"}`,
 	},
 	"a stated success": {
-		means: confirmed, same: []string{`200 {"shard":3,"success":true,"hint":""}`, `200 {"shard":1,"success":true,"hint":""}`},
-		want: `200 "success":true`, later: `200 {"shard":4,"success":true}`, laterOther: `200 {"shard":3,"success":false,"hint":""}`,
+		means: confirmed, same: []string{`200 {"bucket":3,"success":true,"hint":""}`, `200 {"bucket":1,"success":true,"hint":""}`},
+		want: `200 "success":true`, later: `200 {"bucket":4,"success":true}`, laterOther: `200 {"bucket":3,"success":false,"hint":""}`,
 	},
 	"a constant number with an unknown name": {
 		means: confirmed, same: []string{`OK {"written":1,"term":2}`, `OK {"written":1,"term":2}`},

@@ -39,6 +39,8 @@ func ReadAll(ctx context.Context, c harness.Cluster, s harness.System, rec Recor
 				return
 			}
 			defer client.Close()
+
+			client = &leaderSeeker{Client: client, cluster: c, system: s, node: node, from: time.Now().Add(min(seekLeaderAfter, bound/2))}
 			for errs[i] == nil {
 				op, more := generator.Final(node)
 				if !more {

@@ -199,6 +199,12 @@ func standOut(rec *record.Record, model *duty.Model, tries duty.Load, isNormal f
 		return roleDuring(rec, op.Node, control.Interval{From: op.Call, To: duty.EndOf(op)}) == role
 	})
 
+	// In a store with several Raft groups, a node may be the leader of none while its peers serve.
+	isUndeclared := func(op *operation) bool { return !op.Marks.Follower }
+	if role != "leader" && peers > 0 && !slices.ContainsFunc(tries, isUndeclared) {
+		return false
+	}
+
 	leadersTookTurns := !rec.Hangs(first) && (!rec.KnowsLeader() || liveness.Campaigns(rec.Observed, during) > 1)
 	differsFromPeers := len(before) > 0 && peers >= 2 && !leadersTookTurns
 	clusterWorks := peers > 0 || !isService(first) && model.Writes.Succeeded(control.Interval{From: during.From, To: intervals.Middle(during)})

@@ -54,6 +54,7 @@ type nodeFunction struct {
 type failures struct {
 	control.Interval // from the first call to the last
 	hangs            bool
+	isByFollower     bool // the last one had the declared refusal of a follower
 }
 
 // functionTracker follows the outcomes of each function at each node. It is safe for concurrent use.
@@ -88,11 +89,12 @@ func (t *functionTracker) note(op *linearizability.Operation, timeout time.Durat
 	}
 	row.To = op.Call
 	row.hangs = liveness.Hangs(op, timeout)
+	row.isByFollower = op.Marks.Follower
 	t.failing[key] = row
 }
 
 // suspects returns the functions that have worked somewhere, and have failed since a time at a node that serves others. A refusal counts
-// only if followers serve the function too, or if no node has served it since.
+// only if followers serve the function too and it is not declared, or if no node has served it since.
 func (t *functionTracker) suspects(since time.Duration, followersServe func(linearizability.Kind) bool) map[nodeFunction]failures {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +102,7 @@ func (t *functionTracker) suspects(since time.Duration, followersServe func(line
 	found := maps.Clone(t.failing)
 	maps.DeleteFunc(found, func(key nodeFunction, row failures) bool {
 		lastSuccess, hasWorked := t.kindServed[key.kind]
-		isOwed := row.hangs || lastSuccess < max(row.From, since) || followersServe(key.kind)
+		isOwed := row.hangs || lastSuccess < max(row.From, since) || followersServe(key.kind) && !row.isByFollower
 		return !hasWorked || !isOwed || row.To < since || t.nodeServed[key.node] < since
 	})
 	return found

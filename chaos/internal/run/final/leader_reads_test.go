@@ -89,6 +89,36 @@ func TestAfterAShortWarmUpOnlyFollowersThatNeverServeNeedNoFinalReads(t *testing
 	}
 }
 
+// sharded is a store in which n1 is the leader for the key k0, and n2 for all others.
+type sharded struct{ leaderOnly }
+
+func (s sharded) Dial(node string, _ func(context.Context) (string, error)) (harness.Client, error) {
+	s.node = node
+	return s, nil
+}
+
+func (s sharded) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	s.why = func(node string) string {
+		if node == "n1" && op.Key == "k0" || node == "n2" && op.Key != "k0" {
+			return ""
+		}
+		return declared
+	}
+	return s.leaderOnly.Do(ctx, op)
+}
+
+func TestTheFinalReadsFindTheLeaderOfEachKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reading(t, "n1", "n2", "n3")
+		r.Clients.Prepared.System = sharded{}
+		loadWithoutWarmUp(t, r, time.Second)
+
+		if got := finalReads(r.ReadAll(t.Context())); got.Verdict != verdict.Pass {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
 func startLoad(t *testing.T, r *Reader, rate float64) {
 	t.Helper()
 	generator, err := workload.Registers.New(workload.Config{})
