@@ -19,9 +19,6 @@ func Draw(random *rand.Rand, isPatient bool) Deployment {
 		Tokens:          pick(random, Open, Open, FullToken, AppToken, RightsToken),
 		TLS:             random.IntN(3) == 0,
 	}
-	if d.Start != FirstNode && d.JoinTimeout > 0 {
-		d.JoinTimeout += firstNodeAlone
-	}
 	d.Limits.Disk = pick(random, 0, 0, 128*MiB)
 	if !isPatient {
 		return d
@@ -34,9 +31,6 @@ func Draw(random *rand.Rand, isPatient bool) Deployment {
 	d.drawSlowness(random)
 	return d
 }
-
-// firstNodeAlone is how long the lab waits for the first node before it starts the others. A node that needs them would give up meanwhile.
-const firstNodeAlone = 3 * time.Second
 
 // raftdSnapshotEntries is raftd's default. With it, the bytes of the log cause the snapshots.
 const raftdSnapshotEntries = 100_000
