@@ -37,6 +37,8 @@ func (e *Errand[Op]) Ended() bool { return e.Result.Load() != nil }
 type Desk[Op any] struct {
 	// Mixed lets every third client go on with its own operations. Set it before the first client comes.
 	Mixed bool
+	// Busy reports whether a client takes no errands because its own operations are long. It may be nil.
+	Busy func(client int) bool
 
 	mu      sync.Mutex
 	waiting map[int]chan *Errand[Op] // by client
@@ -53,7 +55,9 @@ func (d *Desk[Op]) Takers(clients int) (takers int) {
 	return takers
 }
 
-func (d *Desk[Op]) exempts(client int) bool { return d.Mixed && client%3 == 2 }
+func (d *Desk[Op]) exempts(client int) bool {
+	return d.Mixed && client%3 == 2 || d.Busy != nil && d.Busy(client)
+}
 
 // Await returns the next errand of a client. It returns nil if the client takes none, and when the desk closes or ctx ends.
 func (d *Desk[Op]) Await(ctx context.Context, client int) *Errand[Op] {

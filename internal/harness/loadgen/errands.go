@@ -19,6 +19,7 @@ type (
 // Direct makes the clients execute only the errands of a desk, until it closes. Direct returns the number of clients. It is for the
 // lab's own faults.
 func (l *Load) Direct(desk *errandDesk) int {
+	desk.Busy = l.inBackground
 	l.desk.Store(desk)
 	return l.config.Clients
 }
@@ -77,8 +78,8 @@ const drawsMax = 30
 
 func (w *worker) operationFor(e *errand) (linearizability.Operation, bool) {
 	generator := w.load.config.Generator
-	if outer, ok := generator.(Errands); ok {
-		generator = outer.ForErrands()
+	if application, ok := generator.(Application); ok {
+		generator = application.ForErrands()
 	}
 
 	if e.ReadOf != nil {

@@ -107,6 +107,7 @@ func StartLoad(ctx context.Context, c harness.Cluster, s harness.System, config 
 	l.attention.outages = map[route]*outage{}
 	l.workers, ctx = errgroup.WithContext(ctx) // the first error ends all clients, because an incomplete history proves nothing
 	l.stopping, l.stop = context.WithCancel(ctx)
+	ctx = context.WithValue(ctx, loadKey{}, l)
 	for i := range config.Clients {
 		w, err := newWorker(l, i)
 		if err != nil {
@@ -154,7 +155,12 @@ func (l *Load) Serving(kind linearizability.Kind) (together, refused bool) {
 func (l *Load) Started() bool {
 	l.tally.mu.Lock()
 	defer l.tally.mu.Unlock()
-	return len(l.tally.started) == l.config.Clients
+	for client := range l.config.Clients {
+		if !l.tally.started[client] && !l.inBackground(client) {
+			return false
+		}
+	}
+	return true
 }
 
 // Stop waits for the operations in flight, and for those that directly follow, such as a read after a write. Each operation takes

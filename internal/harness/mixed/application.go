@@ -52,7 +52,7 @@ type role struct {
 var roles = []*role{
 	{name: "cancellers", counts: []int{3}, kind: "cancel", play: (*programs).cancelWrite, testsClient: true},
 	{name: "adders", counts: []int{2}, turns: 2, kind: "increment", play: (*programs).increment},
-	{name: "large writers", counts: []int{1, 2, 2}, turns: 6, kind: linearizability.Put, needsLargeValues: true},
+	largeWriters,
 	{name: "large readers", counts: []int{1, 3, 3}, turns: 5, kind: linearizability.Get, needsLargeValues: true},
 	{name: "listers", counts: []int{1}, kind: "list", play: (*programs).list, isAtNode: true},
 	{name: "watchers", counts: []int{1}, turns: 4, kind: "follow", play: (*programs).follow, testsClient: true},
@@ -65,7 +65,8 @@ var roles = []*role{
 }
 
 var (
-	holders = &role{name: "lock holders", counts: []int{1, 3}, kind: "hold", play: (*programs).hold}
+	largeWriters = &role{name: "large writers", counts: []int{1, 2, 2}, turns: 6, kind: linearizability.Put, needsLargeValues: true}
+	holders      = &role{name: "lock holders", counts: []int{1, 3}, kind: "hold", play: (*programs).hold}
 
 	// leaderReaders give up soon, so that a former leader always gets reads. All clients without a drawn role are callers.
 	leaderReaders = &role{name: "leader readers"}
@@ -90,8 +91,8 @@ func Draw(random *rand.Rand, d deployment.Deployment) Application {
 	a := Application{deployment: d, roles: slices.Repeat([]*role{leaderReaders}, AtLeader)}
 	for _, r := range roles {
 		count := r.counts[random.IntN(len(r.counts))]
-		isLeftOut := random.IntN(absentOneIn) == 0 || r.needsLargeValues && d.ValueSize == 0
-		if !isLeftOut {
+		isLeftOut := random.IntN(absentOneIn) == 0 && r != largeWriters // other roles need their values
+		if !isLeftOut && (d.ValueSize > 0 || !r.needsLargeValues) {
 			a.roles = append(a.roles, slices.Repeat([]*role{r}, count)...)
 		}
 	}

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -47,11 +49,14 @@ func (a Application) Generator(c workload.Config) (workload.Generator, error) {
 	return &generator{application: a, small: small.(registers), errands: errands.(registers), turns: map[int]int{}}, nil
 }
 
-// Together implements loadgen.Together.
-func (g *generator) Together() {}
+var _ loadgen.Application = (*generator)(nil)
 
-// ForErrands implements loadgen.Errands.
 func (g *generator) ForErrands() workload.Generator { return g.errands }
+
+// InBackground is true for each drawn role.
+func (g *generator) InBackground(client int) bool {
+	return slices.Contains(roles, g.application.roleOf(client))
+}
 
 func (g *generator) Next(r *rand.Rand, client int) (linearizability.Operation, bool) {
 	role := g.application.roleOf(client)

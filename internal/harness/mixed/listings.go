@@ -1,6 +1,7 @@
 package mixed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"net/http"
 	"time"
 
-	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
 )
@@ -56,11 +56,12 @@ func (p *programs) sizeInTree(key int) int {
 // writeTree writes a range of keys, and returns the version of the last one.
 func (p *programs) writeTree(ctx context.Context, from, to int, value string) (version raftd.Version, err error) {
 	if from >= pagesFirst {
-		p.awaitRoom(ctx, (to-from)*p.sizeInTree(from))
+		err = p.awaitRoom(ctx, (to-from)*p.sizeInTree(from))
 	}
 	for key := from; key < to && err == nil; key++ {
 		data := pad(value, p.sizeInTree(key))
 		version, err = p.second.Put(ctx, fmt.Sprint(treePrefix, key), raftd.Value{Data: data, ContentType: "text/plain"})
+		err = cmp.Or(err, pause(ctx, 0))
 	}
 	return version, err
 }
@@ -89,7 +90,9 @@ func (l *listing) readWhileChanging(ctx context.Context, old, value string) erro
 	}
 
 	for range pauseTurns {
-		sleep.For(ctx, Turn-17*time.Millisecond)
+		if err := pause(ctx, Turn-17*time.Millisecond); err != nil {
+			return err
+		}
 		if _, err := l.send(ctx, http.MethodGet, "/v1/kv?consistency=stale&limit=1", nil, "Raft-Listing", "new"); err != nil {
 			return err
 		}
@@ -122,6 +125,9 @@ func (l *listing) readPages(ctx context.Context, from, to int, want string) erro
 		}
 		l.position = fmt.Sprintf("after=%s&at=%d", page.Next, page.Index)
 		l.id = r.Header.Get("Raft-Listing")
+		if err := pause(ctx, 0); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
@@ -32,6 +33,7 @@ func (p *programs) hold(ctx context.Context, _ linearizability.Operation) error 
 		err = violation(fmt.Sprintf("the lock's token has fallen from %d to %d", last.Token(), lease.Token()))
 	case last != nil && last.Context().Err() == nil && !p.TimersChanged():
 		err = violation(fmt.Sprintf("the lock has two holders, with the tokens %d and %d", last.Token(), lease.Token()))
+	case loadgen.IsStopping(ctx):
 	case !sleep.For(lease.Context(), holdFor):
 		err = fmt.Errorf("%w, so a lease with a TTL of %v was lost", errTooSlow, ttl)
 	}

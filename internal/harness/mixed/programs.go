@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/internal/sleep"
 	"raftlab/internal/sorted"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
@@ -145,14 +144,11 @@ type room struct {
 	freeAt time.Time
 }
 
-// awaitRoom returns when the caller may write so many bytes, or ctx has ended.
-func (p *programs) awaitRoom(ctx context.Context, bytes int) {
+// awaitRoom returns nil when the caller may write so many bytes.
+func (p *programs) awaitRoom(ctx context.Context, bytes int) error {
 	p.room.mu.Lock()
 	wait := max(0, time.Until(p.room.freeAt))
 	p.room.freeAt = time.Now().Add(wait + 3*p.replicationTime(bytes))
 	p.room.mu.Unlock()
-
-	if wait > 0 {
-		sleep.For(ctx, wait)
-	}
+	return pause(ctx, wait)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/harness/attempt"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
 )
@@ -63,7 +64,9 @@ func (p *programs) onRegister(ctx context.Context, op linearizability.Operation)
 	isLarge := strings.HasPrefix(op.Key, largePrefix)
 	switch {
 	case isLarge && op.Kind == linearizability.Put:
-		p.awaitRoom(ctx, call.size)
+		if err := p.awaitRoom(ctx, call.size); err != nil {
+			return provoked(attempt.Failed("%v", err), "it paces its large values")
+		}
 	case !isLarge && !isPinned && op.Kind == linearizability.Get && op.ID%4 > 0:
 		call.limit = p.promptly()
 	}

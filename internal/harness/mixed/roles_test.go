@@ -214,7 +214,7 @@ func TestMostSeedsHaveEachRoleAndAllLeaveRoomForCallers(t *testing.T) {
 	}
 
 	for _, r := range roles {
-		if present[r] < seeds*3/4 || present[r] == seeds {
+		if present[r] < seeds*3/4 {
 			t.Errorf("%d of %d seeds have %s", present[r], seeds, r.name)
 		}
 	}

@@ -1,6 +1,7 @@
 package mixed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -135,7 +138,7 @@ func (r *role) resultOf(err error) linearizability.Result {
 	}
 
 	result := linearizability.Result{Outcome: linearizability.Unknown, Error: err.Error(), Bug: isViolation(err)}
-	result.Marks = linearizability.Marks{AnyNode: !r.isAtNode, NoReply: errors.Is(err, errTooSlow)}
+	result.Marks = linearizability.Marks{AnyNode: !r.isAtNode, NoReply: errors.Is(err, errTooSlow), Provoked: err == errStopping}
 	if result.Bug && r.testsClient {
 		result.Trail = &linearizability.Trail{Library: "the Go client", IsToBlame: true}
 	}
@@ -160,6 +163,20 @@ func together(count int, call func(i int) error) (first error) {
 		}
 	}
 	return first
+}
+
+// errStopping ends an operation between two of its calls, so that it doesn't prolong the run.
+var errStopping = errors.New("the run is ending")
+
+// pause waits, unless ctx ends or the load stops. It polls, because the end of the load would wake all clients at the same instant.
+func pause(ctx context.Context, length time.Duration) error {
+	for end := time.Now().Add(length); ctx.Err() == nil && !loadgen.IsStopping(ctx); {
+		if !time.Now().Before(end) {
+			return nil
+		}
+		sleep.For(ctx, min(time.Until(end), Turn-3*time.Millisecond))
+	}
+	return cmp.Or(ctx.Err(), errStopping)
 }
 
 // eventually returns the last error of a check that has failed for so long.

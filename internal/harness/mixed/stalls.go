@@ -66,5 +66,5 @@ func (p *programs) stall(ctx context.Context, node string, sent []byte) {
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
 	conn.Write(sent)
-	<-ctx.Done()
+	pause(ctx, 2*stallFor)
 }
