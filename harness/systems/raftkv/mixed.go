@@ -16,8 +16,8 @@ func (s *System) clusterOfMixed() mixed.Cluster {
 		Addresses:     s.advertised,
 		CheckReply:    s.checkReply,
 		TimersChanged: s.timersChanged.Load,
-		Metrics: func(ctx context.Context, address string) ([]byte, error) {
-			return s.Call(ctx, http.MethodGet, address, "/metrics")
+		Metrics: func(ctx context.Context, address, name string) ([]byte, error) {
+			return s.Call(ctx, http.MethodGet, address, "/metrics?name[]="+name) // those of the Go runtime differ between two runs of a seed
 		},
 	}
 }

@@ -103,7 +103,7 @@ func (r reply) asError() error { return fmt.Errorf("%s: %.200s", r.Status, bytes
 func (p *programs) metric(ctx context.Context, address, name string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+3*time.Millisecond)
 	defer cancel()
-	page, err := p.Metrics(ctx, address)
+	page, err := p.Metrics(ctx, address, name)
 	if err != nil {
 		return 0, err
 	}

@@ -50,7 +50,7 @@ func programsAt(t *testing.T, planted routes) *programs {
 		Dial:          node.Client().Transport.(*http.Transport).DialContext,
 		CheckReply:    func(*http.Response, []byte) string { return "" },
 		TimersChanged: func() bool { return false },
-		Metrics: func(context.Context, string) ([]byte, error) {
+		Metrics: func(context.Context, string, string) ([]byte, error) {
 			return []byte("\nraftd_watches 0\n" + installedSnapshots + " 0\n"), nil
 		},
 	}
@@ -137,7 +137,7 @@ func TestASnapshotExplainsAChangedListing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := programsAt(t, pages(listChanged))
 		installed := 0
-		p.Metrics = func(context.Context, string) ([]byte, error) {
+		p.Metrics = func(context.Context, string, string) ([]byte, error) {
 			installed++
 			return fmt.Appendf(nil, "\n%s %d\n", installedSnapshots, installed), nil
 		}
@@ -182,7 +182,7 @@ func TestAWatchMayRepeatAValueOnlyInAReset(t *testing.T) {
 
 func TestEndedWatchesMustLeaveTheNodes(t *testing.T) {
 	p := &programs{addresses: map[string]string{"n1": "n1:80", "n2": "n2:80"}}
-	p.Metrics = func(context.Context, string) ([]byte, error) { return []byte("\nraftd_watches 1\n"), nil }
+	p.Metrics = func(context.Context, string, string) ([]byte, error) { return []byte("\nraftd_watches 1\n"), nil }
 	wantViolation(t, p.checkWatchesLeft(t.Context()), "the nodes still have 2 watches")
 }
 

@@ -19,8 +19,8 @@ import (
 type Cluster struct {
 	Dial      harness.DialFunc
 	Token     string
-	Addresses func() map[string]string // by node; the lab may add nodes
-	Metrics   func(ctx context.Context, address string) ([]byte, error)
+	Addresses func() map[string]string                                        // by node; the lab may add nodes
+	Metrics   func(ctx context.Context, address, name string) ([]byte, error) // returns a page with this metric
 
 	CheckReply    func(reply *http.Response, body []byte) string // returns why node/API.md rules out a reply, or an empty string
 	TimersChanged func() bool                                    // reports whether a fault has made keys expire early or late
