@@ -90,8 +90,8 @@ func (l *listing) readWhileChanging(ctx context.Context, old, value string) erro
 	}
 
 	for range pauseTurns {
-		if err := pause(ctx, Turn-17*time.Millisecond); err != nil {
-			return err
+		if pause(ctx, Turn-17*time.Millisecond) != nil {
+			break // the end of the run still gets one page
 		}
 		if _, err := l.send(ctx, http.MethodGet, "/v1/kv?consistency=stale&limit=1", nil, "Raft-Listing", "new"); err != nil {
 			return err
