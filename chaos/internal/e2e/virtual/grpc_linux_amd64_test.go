@@ -15,7 +15,6 @@ import (
 // byMaintainer has the lines that no trial can settle. They follow those of init.
 const byMaintainer = `    not-executed: [OK NOT_LEADER, OK NOT_EXECUTED]
     hash: hash
-    snapshot: snapshot
     add: Admin/AddServer {"id":"{name}"}
     remove: Admin/RemoveServer {"id":"{name}"}
     member: Admin/Member {"id":"{name}"}
