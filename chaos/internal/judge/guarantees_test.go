@@ -82,7 +82,9 @@ func TestAPatientClientIsOwedWhatItWaitedFor(t *testing.T) {
 		return func(r *record.Record) {
 			r.OperationTimeout = time.Minute
 			ops := r.History.Operations
-			i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Call >= 11*time.Second && op.Kind == linearizability.Get })
+			i := slices.IndexFunc(ops, func(op linearizability.Operation) bool {
+				return op.Call >= 11*time.Second && op.Kind == linearizability.Get
+			})
 			ops[i].Result = linearizability.Result{Outcome: linearizability.Failed, Marks: marks}
 			ops[i].Return = second * time.Second
 		}
