@@ -43,8 +43,8 @@ func ColumnsOf(requests []Request) Columns {
 // Head returns the first line of the table.
 func (c Columns) Head() string { return c.join(clusterHeads()) }
 
-// Line returns the line of a row.
-func (c Columns) Line(row Row) string { return c.join(Table{row}.clusterCells(faultsWidth)) }
+// Line returns the line of the runs that share a name.
+func (c Columns) Line(runs Table) string { return c.join(runs.clusterCells(faultsWidth)) }
 
 func (c Columns) join(cells []string) string {
 	for i, cell := range cells {

@@ -38,7 +38,7 @@ func (t Table) scenarioLines() []string {
 
 	switch {
 	case slices.ContainsFunc(t, isPrinted):
-		return sets.Map(sets.Filter(t, func(row Row) bool { return !row.Tried }), t[0].Columns.Line)
+		return sets.Map(Table(sets.Filter(t, func(row Row) bool { return !row.Tried })).cases(), t[0].Columns.Line)
 	case t.isOfOneCluster():
 		return t.clusterLines()
 	}

@@ -46,6 +46,7 @@ type pageRun struct {
 	link
 	Verdict                      chaos.Verdict
 	About                        string // only for the first run of a scenario
+	Deployment                   string // of raftd; empty for the default
 	Faults, Operations, Recovery string
 	Timeline                     *timeline
 }
@@ -79,9 +80,12 @@ func (t Table) summary() summaryPage {
 	return page
 }
 
-// sharesSeed reports whether all runs of real nodes have the seed of the first row. The simulator derives its own seeds.
+// sharesSeed reports whether the seed of the first row repeats all runs. The simulator and the suite derive further seeds from it.
 func (t Table) sharesSeed() bool {
-	return !slices.ContainsFunc(t, func(row Row) bool { return row.SimulatorSeeds == 0 && row.Seed != t[0].Seed })
+	return !slices.ContainsFunc(t, func(row Row) bool {
+		isDerived := row.SimulatorSeeds > 0 || row.InSuite && row.Try == 0
+		return !isDerived && row.Seed != t[0].Seed
+	})
 }
 
 func (t Table) totals() []total {
@@ -126,7 +130,7 @@ func (t Table) links(rows Table) (links []link) {
 }
 
 func (t Table) seedSuffix(row Row) string {
-	if t.sharesSeed() {
+	if t.sharesSeed() && (row.Seed == t[0].Seed || row.SimulatorSeeds > 0) {
 		return ""
 	}
 	return fmt.Sprint(", seed ", row.Seed)
@@ -154,6 +158,7 @@ func (t Table) runGroups() (groups []runGroup) {
 			run := pageRun{
 				link: link{row.scenario() + t.seedSuffix(row), row.link()}, Verdict: row.Verdict, Timeline: timelineOf(row.Result),
 				Faults: sum.faultText(math.MaxInt), Operations: sum.operationText(), Recovery: sum.recoveryText(),
+				Deployment: strings.ReplaceAll(row.Plan.Deployed(), ",", ", "),
 			}
 			if !described[row.Does] {
 				run.About = row.Does

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"hash/fnv"
 	"slices"
 
 	"raftlab/chaos/internal/fault"
@@ -9,9 +10,6 @@ import (
 	"raftlab/internal/harness/deployment"
 	"raftlab/internal/harness/mixed"
 )
-
-// deploymentStream follows the streams of package schedule, so that a deployment changes neither the faults nor the operations of a seed.
-const deploymentStream = schedule.WorkloadStream + 1
 
 // draw lets the seed choose raftd's deployment and application. `seed` counts unless the schedule file has the seed of the run.
 func (p *Plan) draw(seed uint64) error {
@@ -37,7 +35,7 @@ func (p *Plan) deploy(seed uint64) (err error) {
 		return usage("--deployment is only for raftd without a compose project, but --system selects %s", p.System)
 	}
 
-	random := schedule.Random(seed, deploymentStream)
+	random := schedule.Random(seed, p.deploymentStream())
 	drawn := deployment.Draw(random, p.Workload == mixed.Name)
 	drawn.HoldsLevel = p.usesRegisters() && random.IntN(4) == 0 // other workloads check the rules of the latest level
 	p.opener.deployment, err = deployment.Parse(p.Deployment, drawn)
@@ -49,6 +47,16 @@ func (p *Plan) deploy(seed uint64) (err error) {
 
 func (r Request) usesRegisters() bool {
 	return r.Workload == "" || r.Workload == workload.Registers.Name
+}
+
+// deploymentStream gives each scenario its own stream of random numbers, because the rows of the suite share a seed. All schedule files have
+// the same stream, so that a shrunk schedule keeps its deployment.
+func (p *Plan) deploymentStream() uint64 {
+	name := fnv.New64a()
+	if p.ScheduleFile == "" {
+		name.Write([]byte(p.Scenario + "/" + p.Workload))
+	}
+	return name.Sum64()
 }
 
 // Deployed returns the settings of raftd's deployment, as they were drawn. It is empty for the default deployment.

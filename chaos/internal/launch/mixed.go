@@ -9,7 +9,8 @@ import (
 
 // This file sets up the workload mixed, which has its own load whatever the scenario.
 
-const applicationStream = deploymentStream + 1
+// applicationStream follows the stream of the scenario operator.
+const applicationStream = schedule.WorkloadStream + 2
 
 var mixedLoad = schedule.Load{Clients: mixed.Clients, Keys: 4, Rate: mixed.Clients / mixed.Turn.Seconds(), AtLeader: mixed.AtLeader}
 

@@ -136,21 +136,3 @@ func TestA400IsABugOnEveryPathOfTheAdapter(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyFlagsForTheLogLeaveTheGuaranteesInForce(t *testing.T) {
-	for args, want := range map[string]bool{
-		"":                                true,
-		"--log-level debug -log=text":     true,
-		"--election 5s":                   false,
-		"--log-level debug --election=5s": false,
-	} {
-		system := New(Options{Args: strings.Fields(args)})
-		node := harness.Node{Name: "n1", Address: "n1:8000"}
-		system.Spec(node, []harness.Node{node})
-
-		if got := system.Guarantees() != nil; got != want {
-			t.Errorf("with the flags %q, the guarantees are in force: %t, want %t", args, got, want)
-		}
-		system.Close()
-	}
-}

@@ -9,24 +9,27 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/batch"
+	"raftlab/internal/sets"
 )
 
 // Progress shows how far a batch has come. A terminal gets a status line that is updated in place. A pipe gets that line after
 // each pipeInterval without a row, so a CI log is short, but never silent for long.
 type Progress struct {
-	Console *Console
-	Total   int
-	Began   time.Time
-	Columns batch.Columns // if set, each row is printed when it finishes
+	Console  *Console
+	Requests []batch.Request // those that will run
+	Began    time.Time
+	Columns  batch.Columns // if set, the runs of each name are printed in one line when the last has finished
 
 	mu           sync.Mutex
 	running      []string
 	notices      []string // already printed
 	done, failed int
+	unprinted    batch.Table // finished runs whose line is waiting for others
+	hasHead      bool
 	hasNewRow    bool // since the last status
 }
 
-// Show keeps the status current. The returned function erases the line of a terminal.
+// Show keeps the status current. The returned function prints the remaining rows, and erases the line of a terminal.
 func (p *Progress) Show() (stop func()) {
 	interval := pipeInterval
 	output := p.Console.Line
@@ -57,6 +60,9 @@ func (p *Progress) Show() (stop func()) {
 	return func() {
 		close(stopped)
 		clock.Wait()
+		for len(p.unprinted) > 0 { // the batch has ended early
+			p.printRuns(p.unprinted[0].Name)
+		}
 		p.Console.End()
 	}
 }
@@ -78,12 +84,28 @@ func (p *Progress) Finish(row batch.Row) {
 			return
 		}
 
-		if p.done == 1 {
-			p.Console.Line(p.Columns.Head())
+		p.unprinted = append(p.unprinted, row)
+		requested := sets.Filter(p.Requests, func(r batch.Request) bool { return r.Name == row.Name })
+		if len(p.finishedRuns(row.Name)) == len(requested) {
+			p.printRuns(row.Name)
 		}
-		p.Console.Line(p.Columns.Line(row))
-		p.hasNewRow = true
 	})
+}
+
+func (p *Progress) finishedRuns(name string) batch.Table {
+	return sets.Filter(p.unprinted, func(row batch.Row) bool { return row.Name == name })
+}
+
+// printRuns prints the line of the finished runs with a name.
+func (p *Progress) printRuns(name string) {
+	if !p.hasHead {
+		p.Console.Line(p.Columns.Head())
+		p.hasHead = true
+	}
+
+	p.Console.Line(p.Columns.Line(p.finishedRuns(name)))
+	p.unprinted = slices.DeleteFunc(p.unprinted, func(row batch.Row) bool { return row.Name == name })
+	p.hasNewRow = true
 }
 
 // Postpone says that a row will run again.
@@ -120,7 +142,7 @@ func (p *Progress) update(change func()) {
 }
 
 func (p *Progress) status() string {
-	text := fmt.Sprintf("%6.0fs %d of %d runs done", time.Since(p.Began).Seconds(), p.done, p.Total)
+	text := fmt.Sprintf("%6.0fs %d of %d runs done", time.Since(p.Began).Seconds(), p.done, len(p.Requests))
 	if p.failed > 0 {
 		text += fmt.Sprintf(", %d failed", p.failed)
 	}

@@ -14,7 +14,7 @@ import (
 func TestAPipeGetsAProgressLineTwiceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder
-		progress := Progress{Console: New(&said), Total: 1000, Began: time.Now()}
+		progress := Progress{Console: New(&said), Requests: make([]batch.Request, 1000), Began: time.Now()}
 		stop := progress.Show()
 		progress.Start(batch.Row{Request: batch.Request{Name: "slow"}})
 		for range 500 {
@@ -32,7 +32,7 @@ func TestAPipeGetsAProgressLineTwiceAMinute(t *testing.T) {
 
 func TestATerminalShowsWhatRunsAndWhatHasFailedInOneLine(t *testing.T) {
 	var said strings.Builder
-	progress := Progress{Console: &Console{out: &said, Live: true, width: 80}, Total: 8, Began: time.Now()}
+	progress := Progress{Console: &Console{out: &said, Live: true, width: 80}, Requests: make([]batch.Request, 8), Began: time.Now()}
 	for i := range 3 {
 		progress.Start(batch.Row{Request: batch.Request{Name: fmt.Sprint("run", i)}})
 	}
@@ -48,7 +48,7 @@ func TestATerminalShowsWhatRunsAndWhatHasFailedInOneLine(t *testing.T) {
 
 func TestRunsThatWaitForTheSameBuildShareOneNote(t *testing.T) {
 	var said strings.Builder
-	progress := Progress{Console: New(&said), Total: 2}
+	progress := Progress{Console: New(&said), Requests: make([]batch.Request, 2)}
 	progress.Notice("compiling raftd")
 	progress.Notice("compiling raftd")
 

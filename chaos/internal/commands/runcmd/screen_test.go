@@ -87,6 +87,23 @@ func TestTheSuitePrintsEachRowOnceAndBeforeTheNextRunStarts(t *testing.T) {
 	}
 }
 
+func TestTheRunsOfARowShareALineEvenIfTheSuiteEndsEarly(t *testing.T) {
+	runs, err := suiteRow{scenario: "default", workload: "registers", nodes: 3, runs: 3}.requests(suiteOfProcesses(t, nil)[0].Plan, "process")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+
+	var said strings.Builder
+	isSecond := func(row batch.Row) bool { return row.Seed > seedSpacing }
+	table := several.RunShowingProgress(t.Context(), &said, batch.Batch{Requests: runs, Execute: passWordily, Enough: isSecond})
+	table.Print(&said)
+
+	if strings.Count(said.String(), "\ndefault ") != 1 || !strings.Contains(said.String(), "PASS (2 of 2)") {
+		t.Errorf("got:\n%s", &said)
+	}
+}
+
 func TestACountedSuiteThatStopsInItsFirstRoundPrintsItsRows(t *testing.T) {
 	requests := batch.Repeated(suiteOfProcesses(t, overlay.Supported())[:2], 2, batch.NewSeeds)
 	t.Chdir(t.TempDir())

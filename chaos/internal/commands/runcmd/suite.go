@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/commands/cli"
@@ -22,7 +21,7 @@ import (
 	"raftlab/internal/virtual/overlay"
 )
 
-// This file has the runs of `make chaos`. node/TESTING.md says which row would see which guarantee of node/API.md broken.
+// This file executes the rows of `make chaos`, which suite_rows.go lists.
 
 // The parts of the suite are the values of --suite.
 const (
@@ -34,89 +33,6 @@ const (
 
 var suiteParts = []string{wholeSuite, realPart, virtualPart, simulatorPart}
 
-// suiteRow is one run of the suite.
-type suiteRow struct {
-	scenario, workload string
-	nodes              int
-	// patient clients wait longer than the node does, so that they get its replies to the requests that have timed out.
-	patient bool
-	// smallLimits lets a short run reach the limits of raftd. Its guarantees of availability don't hold then.
-	smallLimits bool
-}
-
-// patience is above the default timeout of a request of raftd.
-const patience = 6 * time.Second
-
-// porcupineSteps lets porcupine search every key of a row in real time itself. Most keys need a few hundred steps.
-const porcupineSteps = 10_000_000
-
-// realTimeRows has partitions, kills and membership churn in real containers, checked by porcupine. The longest runs come first.
-var realTimeRows = []suiteRow{
-	{scenario: "default", workload: "registers", nodes: 3},
-	{scenario: "churn-and-crashes", workload: "registers", nodes: 5},
-	{scenario: "many-crashes", workload: "registers", nodes: 3},
-	{scenario: "many-leaders", workload: "registers", nodes: 3},
-}
-
-// substituteRows covers the rest of the API in real time on a host that can't run virtualRows.
-var substituteRows = []suiteRow{
-	{scenario: "many-handovers", workload: "trees", nodes: 3},
-	{scenario: "many-crashes", workload: "trees", nodes: 3},
-	{scenario: "partition-minority", workload: "watch", nodes: 5},
-	{scenario: "kill-all", workload: "lease", nodes: 3},
-	{scenario: "leader-chain", workload: "transactions", nodes: 3},
-	{scenario: "isolated-node", workload: "lock", nodes: 3},
-	{scenario: "isolated-node", workload: "counter", nodes: 3},
-	{scenario: "isolated-node", workload: "bank", nodes: 3},
-	{scenario: "full-restart", workload: "sets", nodes: 3},
-	{scenario: "full-restart", workload: "ids", nodes: 3},
-}
-
-// virtualRows has the whole API and the Go client. A fault costs a fraction of the CPU time that it costs in containers, and each failed
-// request can be held against raftd's guarantees.
-var virtualRows = []suiteRow{
-	{scenario: "many-recoveries", workload: "trees", nodes: 3},
-	{scenario: "silent-peers", workload: "trees", nodes: 3},
-	{scenario: "many-handovers", workload: "trees", nodes: 3},
-	{scenario: "many-cuts", workload: "trees", nodes: 3, patient: true},
-	{scenario: "many-leaders", workload: "trees", nodes: 3},
-	{scenario: "slow-nodes", workload: "trees", nodes: 3},
-	{scenario: "many-crashes", workload: "trees", nodes: 3},
-	{scenario: "many-power-cuts", workload: "trees", nodes: 3},
-	{scenario: "broken-snapshots", workload: "trees", nodes: 3},
-	{scenario: "churn-and-crashes", workload: "trees", nodes: 5},
-	{scenario: "long-isolation", workload: "trees", nodes: 3, patient: true},
-	{scenario: "long-isolation", workload: "watch", nodes: 3},
-	{scenario: "many-crashes", workload: "watch", nodes: 3},
-	{scenario: "many-handovers", workload: "lease", nodes: 3},
-	{scenario: "many-crashes", workload: "lock", nodes: 3},
-	{scenario: "many-cuts", workload: "lock", nodes: 3},
-	{scenario: "slow-state-machine", workload: "sessions", nodes: 3, smallLimits: true},
-	{scenario: "unreachable-leader", workload: "trees", nodes: 3},
-	{scenario: "unread-log", workload: "registers", nodes: 3},
-
-	// The adapter has its own methods for these workloads.
-	{scenario: "isolated-node", workload: "counter", nodes: 3},
-	{scenario: "isolated-node", workload: "bank", nodes: 3},
-	{scenario: "full-restart", workload: "sets", nodes: 3},
-	{scenario: "full-restart", workload: "ids", nodes: 3},
-
-	// Each of these steers a few leaders into one situation, with a tenth of the operations of a row above.
-	{scenario: "leader-chain", workload: "transactions", nodes: 3},
-	{scenario: "removed-node", workload: "trees", nodes: 3},
-	{scenario: "lost-commands", workload: "registers", nodes: 5},
-	{scenario: "churn-under-faults", workload: "registers", nodes: 5},
-	{scenario: "figure-8-batches", workload: "registers", nodes: 3},
-	{scenario: "new-leader-read", workload: "registers", nodes: 3},
-	{scenario: "late-replies", workload: "registers", nodes: 3},
-	{scenario: "leader-power-loss", workload: "registers", nodes: 3},
-	{scenario: "voter-power-loss", workload: "registers", nodes: 3},
-	{scenario: "truncation-restart", workload: "registers", nodes: 3},
-	{scenario: "compaction-crash", workload: "registers", nodes: 3},
-	{scenario: "interrupted-snapshot", workload: "registers", nodes: 3},
-	{scenario: "snapshot-conflict", workload: "registers", nodes: 3},
-}
-
 // suiteSeeds is the default of --sim-seeds in the suite.
 const suiteSeeds = 2000
 
@@ -125,9 +41,9 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	if !slices.Contains(suiteParts, part) {
 		return exit.Usage("--suite %q must be one of %s", part, strings.Join(suiteParts, ", "))
 	}
-	for _, flag := range []string{"schedule", "faults", "for", "workload", "nodes"} {
+	for _, flag := range []string{"schedule", "faults", "for", "workload", "nodes", "deployment"} {
 		if f.Set.Changed(flag) {
-			return exit.Usage("--suite has its own scenarios, workloads and nodes, so it cannot be combined with --%s", flag)
+			return exit.Usage("--suite has its own scenarios, workloads and deployments, so it cannot be combined with --%s", flag)
 		}
 	}
 
@@ -182,14 +98,11 @@ func whyNoVirtualTime() error {
 func suiteRequests(first *launch.Plan, part string, noVirtualTime error) (requests []batch.Request, _ error) {
 	add := func(rows []suiteRow, backend string) error {
 		for _, row := range rows {
-			p, err := launch.Resolve(row.request(first, backend))
+			runs, err := row.requests(first, backend)
 			if err != nil {
 				return err
 			}
-			request := batch.Of(p)
-			request.InSuite = true
-			request.Name = strings.TrimSuffix(row.scenario+"/"+row.workload, "/registers")
-			requests = append(requests, request)
+			requests = append(requests, runs...)
 		}
 		return nil
 	}
@@ -209,16 +122,19 @@ func suiteRequests(first *launch.Plan, part string, noVirtualTime error) (reques
 		return requests, nil
 	case noVirtualTime != nil && part == wholeSuite:
 		skipped := batch.Request{Subject: first.Subject(), Where: "virtual time", Plan: first, Skipped: humanize.OneLine(noVirtualTime)}
-		skipped.Name = fmt.Sprintf("%d more runs", len(virtualRows))
+		skipped.Name = fmt.Sprintf("%d more rows", len(virtualRows(first.Schedule.Seed)))
 		return append(requests, skipped), nil
 	}
-	err := add(virtualRows, "virtual")
+	err := add(virtualRows(first.Schedule.Seed), "virtual")
 	return requests, err
 }
 
-func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
+// seedSpacing lies between the seeds of a row's runs. It exceeds each random seed, so that two suites share no run.
+const seedSpacing = 1_000_000
+
+// requests returns the runs of a row.
+func (row suiteRow) requests(first *launch.Plan, backend string) (runs []batch.Request, _ error) {
 	r := first.Asked
-	r.Seed = fmt.Sprint(first.Schedule.Seed)
 	r.Backend = backend
 	r.Reused = true
 
@@ -227,19 +143,30 @@ func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
 	r.ExactWorkload = true
 	r.Nodes = row.nodes
 	r.ExactNodes = true
+	r.Deployment = row.deployment
 	if backend != "virtual" {
 		r.PorcupineSteps = porcupineSteps
 	}
 	if backend == "virtual" && os.Getenv("GOCOVERDIR") != "" { // this raftlab counts its own statements; see COVER in the Makefile
 		r.Cover = true
 	}
-	if row.smallLimits {
-		r.NodeArgs = strings.TrimSpace(r.NodeArgs + " --lab-limits=sessions=40,backlog=4096")
-	}
 	if row.patient {
 		r.OperationTimeout = cmp.Or(r.OperationTimeout, patience)
 	}
-	return r
+
+	for i := range uint64(max(1, row.runs)) {
+		r.Seed = fmt.Sprint((first.Schedule.Seed + i*seedSpacing) % (1 << 63))
+		p, err := launch.Resolve(r)
+		if err != nil {
+			return nil, err
+		}
+
+		run := batch.Of(p)
+		run.InSuite = true
+		run.Name = strings.TrimSuffix(row.scenario+"/"+row.workload, "/registers")
+		runs = append(runs, run)
+	}
+	return runs, nil
 }
 
 // withSharedBuilds is several.Run, but links each program only once.

@@ -3,6 +3,7 @@ package runcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -35,13 +36,36 @@ func suiteOfProcesses(t *testing.T, noVirtualTime error) []batch.Request {
 	return requests
 }
 
-func TestEachRowOfTheSuiteHasItsOwnNameAndTheUsersSeedAndBug(t *testing.T) {
-	var names []string
+func TestEachRunOfTheSuiteIsDifferentAndFollowsTheUsersSeedAndBug(t *testing.T) {
+	var runs []string
 	for _, r := range suiteOfProcesses(t, overlay.Supported()) {
-		if slices.Contains(names, r.Name) || r.Plan.Schedule.Seed != 7 || r.Plan.Mutant != "local-read" {
-			t.Errorf("%s has the seed %d and the bug %q, after the rows %v", r.Name, r.Plan.Schedule.Seed, r.Plan.Mutant, names)
+		run := fmt.Sprint(r.Name, " with the seed ", r.Plan.Schedule.Seed)
+		if slices.Contains(runs, run) || r.Plan.Schedule.Seed%seedSpacing != 7 || r.Plan.Mutant != "local-read" {
+			t.Errorf("%s has the bug %q, after the runs %v", run, r.Plan.Mutant, runs)
 		}
-		names = append(names, r.Name)
+		runs = append(runs, run)
+	}
+}
+
+func TestTheRowsOfOneSeedHaveDifferentDeployments(t *testing.T) {
+	var deployments []string
+	for _, r := range suiteOfProcesses(t, overlay.Supported()) {
+		if r.Plan.Schedule.Seed == 7 {
+			deployments = sets.With(deployments, r.Plan.Deployed())
+		}
+	}
+	if overlay.Supported() == nil && len(deployments) < len(treeRows) {
+		t.Errorf("got only %q", deployments)
+	}
+}
+
+func TestConsecutiveSeedsRotateTheScenarios(t *testing.T) {
+	var rows []suiteRow
+	for seed := range uint64(4) {
+		rows = sets.Union(rows, rotatingRows(seed))
+	}
+	if len(rows) != 12 {
+		t.Errorf("four seeds have the rows %v, want each of four scenarios with each of three workloads", rows)
 	}
 }
 
@@ -49,7 +73,7 @@ func TestTheSuiteSendsEachOperationOfTheAdapter(t *testing.T) {
 	raftd := raftkv.New(raftkv.Options{})
 	defer raftd.Close()
 
-	for _, rows := range [][]suiteRow{virtualRows, slices.Concat(realTimeRows, substituteRows)} {
+	for _, rows := range [][]suiteRow{virtualRows(1), slices.Concat(realTimeRows, substituteRows)} {
 		var sent []linearizability.Kind
 		for _, row := range rows {
 			w, _ := workload.Find(row.workload)
@@ -92,7 +116,7 @@ func TestWithoutVirtualTimeTheSuiteSendsTheWholeAPIAndSaysWhatItLeavesOut(t *tes
 	}
 	var printed strings.Builder
 	table.Print(&printed)
-	if table.Verdict() != chaos.Pass || !strings.Contains(printed.String(), "runs: it needs Linux on amd64") {
+	if table.Verdict() != chaos.Pass || !strings.Contains(printed.String(), "rows: it needs Linux on amd64") {
 		t.Errorf("the verdict is %s, and the table:\n%s", table.Verdict(), &printed)
 	}
 }

@@ -19,7 +19,7 @@ import (
 func RunShowingProgress(ctx context.Context, stdout io.Writer, b batch.Batch) batch.Table {
 	announceBatch(ctx, stdout, b.Requests)
 	toRun := sets.Filter(b.Requests, func(r batch.Request) bool { return r.Skipped == "" })
-	progress := &console.Progress{Console: console.New(stdout), Total: len(toRun), Began: time.Now(), Columns: batch.ColumnsOf(b.Requests)}
+	progress := &console.Progress{Console: console.New(stdout), Requests: toRun, Began: time.Now(), Columns: batch.ColumnsOf(b.Requests)}
 	stop := progress.Show()
 	defer stop()
 

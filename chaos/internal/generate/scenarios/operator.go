@@ -51,8 +51,8 @@ var (
 
 const (
 	operatorSteps = 4
-	// operatorStream follows the stream of the deployment.
-	operatorStream = schedule.WorkloadStream + 2
+	// operatorStream follows the streams of package schedule.
+	operatorStream = schedule.WorkloadStream + 1
 )
 
 // usualPace is the one for which the steps are written. On slower machines, they stretch.
