@@ -22,12 +22,11 @@ func (p *Plan) draw(seed uint64) error {
 	return p.drawApplication(seed)
 }
 
+// Redraw draws the deployment and the application again, after the caller has changed the seed of a schedule file.
+func (p *Plan) Redraw() error { return p.draw(p.Schedule.Seed) }
+
 // deploy gives the opener the deployment of --deployment.
-func (p *Plan) deploy(seed uint64) (err error) {
-	restores := slices.ContainsFunc(p.Schedule.Planned(), func(f fault.Fault) bool { return f.Kind == fault.Restore })
-	if restores && !p.usesRegisters() {
-		return usage("the fault restore needs the workload registers, because the clients of %s hold locks or cursors of the old cluster", p.Workload)
-	}
+func (p *Plan) deploy(seed uint64) error {
 	if p.Deployment == "" {
 		return nil
 	}
@@ -36,11 +35,30 @@ func (p *Plan) deploy(seed uint64) (err error) {
 	}
 
 	random := schedule.Random(seed, p.deploymentStream())
-	drawn := deployment.Draw(random, p.Workload == mixed.Name)
+	isPatient := p.Workload == mixed.Name
+	drawn := deployment.Draw(random, isPatient)
 	drawn.HoldsLevel = p.usesRegisters() && random.IntN(4) == 0 // other workloads check the rules of the latest level
-	p.opener.deployment, err = deployment.Parse(p.Deployment, drawn)
-	if err != nil {
+	if p.OldGo != "" {                                          // an older build may lack --lab-limits
+		drawn.Limits = deployment.Limits{}
+	}
+
+	d, err := deployment.Parse(p.Deployment, drawn)
+	refusesRequests := d.Limits.Requests+d.Limits.Watches+d.Limits.Connections > 0
+	switch {
+	case err != nil:
 		return usage("--deployment: %w", err)
+	case refusesRequests && !isPatient:
+		return usage("--deployment: a limit of requests, watches or connections needs --workload %s, whose clients retry a refusal", mixed.Name)
+	}
+	p.opener.deployment = d
+	return nil
+}
+
+// checkRestore refuses a schedule that restores the cluster under clients that can't follow.
+func (p *Plan) checkRestore() error {
+	restores := slices.ContainsFunc(p.Schedule.Planned(), func(f fault.Fault) bool { return f.Kind == fault.Restore })
+	if restores && !p.usesRegisters() {
+		return usage("the fault restore needs the workload registers, because the clients of %s hold locks or cursors of the old cluster", p.Workload)
 	}
 	return nil
 }

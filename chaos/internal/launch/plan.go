@@ -136,6 +136,9 @@ func Resolve(r Request) (_ *Plan, err error) {
 	if err := p.makeSchedule(seed); err != nil {
 		return nil, err
 	}
+	if err := p.checkRestore(); err != nil {
+		return nil, err
+	}
 
 	if p.Schedule.Settings, err = p.alternatives.mask(p.Schedule.Settings); err != nil {
 		return nil, usage("%s: %w", p.origin, err)

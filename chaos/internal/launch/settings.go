@@ -2,6 +2,7 @@ package launch
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"raftlab/chaos"
@@ -111,6 +112,7 @@ func (s *Settings) Read(options map[string]any) error {
 	if _, hasOrigins := options["declared"]; !hasOrigins {
 		s.inferOrigins(options)
 	}
+	s.NodeArgs = strings.ReplaceAll(s.NodeArgs, "--lab-small-limits", "--lab-limits=sessions=40,backlog=4096") // in the runs of 0.4.0
 	return err
 }
 

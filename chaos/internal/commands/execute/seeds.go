@@ -38,6 +38,9 @@ func Seeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.Result,
 	for n := range triesPerSeed * wanted {
 		try := *p
 		try.Schedule = retest.Reseeded(p.Schedule, n)
+		if err := try.Redraw(); err != nil {
+			return chaos.Result{}, err
+		}
 		tries = append(tries, batch.Of(&try))
 	}
 

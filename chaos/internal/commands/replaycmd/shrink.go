@@ -26,6 +26,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/mixed"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/sets"
 )
@@ -125,6 +126,7 @@ func shrink(ctx context.Context, stdout io.Writer, f saved.Run, o shrinkOptions)
 	search.Execute = job.tryEnough
 	search.Say = job.say
 	search.Exact = f.Settings.Virtual()
+	search.FixedClients = f.Settings.Workload == mixed.Name // each client has a role
 	search.Application = f.Result.Application != nil
 	job.seen = sets.Map(f.Failure, failure.Symptom.Identity)
 

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/harness/mixed"
 	"raftlab/internal/sets"
 )
 
@@ -47,7 +48,7 @@ func (s *searcher) newReduction(v *Variant) *reduction {
 	r.driver.Affords = r.affordsTry
 	r.driver.Exact = s.Space.Virtual
 	r.driver.Quick = true
-	r.driver.FixedClients = s.Space.Load.Clients > 0
+	r.driver.FixedClients = s.Space.Load.Clients > 0 || v.first.Result.Options["workload"] == mixed.Name
 	r.driver.KeepsPower = !mayCrash
 	return r
 }
