@@ -51,6 +51,8 @@ var (
 
 const (
 	operatorSteps = 4
+	// lastStepWithin limits the cost of a run on slow machines, where one step can take minutes.
+	lastStepWithin = 40 * time.Second
 	// operatorStream follows the streams of package schedule.
 	operatorStream = schedule.WorkloadStream + 1
 )
@@ -96,6 +98,9 @@ func drawOperator(seed uint64, guide runbook.Guide, c Cluster) schedule.Schedule
 			e.For = stretch(e.For)
 			run.Events = append(run.Events, e)
 			run.End = max(run.End, e.When.Time+e.For+pace.Recovery+2*time.Second)
+		}
+		if run.End > lastStepWithin {
+			break
 		}
 	}
 	return run
