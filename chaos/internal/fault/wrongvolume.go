@@ -237,7 +237,11 @@ func (w *wrongVolume) repair(ctx context.Context, node string) {
 		}
 		w.start(ctx, node)
 		w.say("%s restarted with its own data", node)
-		return
+		if !w.rejectsNewest(ctx, node) {
+			return
+		}
+		w.say("%s was rejected again", node)
+		w.stop(ctx, syscall.SIGTERM, node)
 	}
 
 	w.await(ctx, func(ctx context.Context) bool {
@@ -245,4 +249,18 @@ func (w *wrongVolume) repair(ctx context.Context, node string) {
 		return w.guide.Expel(ctx, w.node(witness).Address, w.node(node).Address) == nil
 	}, "the cluster does not remove %s", node)
 	w.join(ctx, node)
+}
+
+// rejectsNewest reports whether a node is rejected on its newest data, as the guide allows. If the older data lacked only entries, a
+// follower could not tell, and may have admitted it. The newest data lacks that start, and any vote that the node has cast in it.
+func (w *wrongVolume) rejectsNewest(ctx context.Context, node string) bool {
+	ranOnOlderData := w.data() == "rolled-back" || w.data() == "copied"
+	if !ranOnOlderData || w.hasLostStart {
+		return false
+	}
+
+	isDecided := func(ctx context.Context) bool { return w.isReady(ctx, node) || w.isRejected(ctx, node) }
+	w.await(ctx, isDecided, "%s is neither ready nor rejected on its newest data", node)
+	sleep.For(ctx, w.guide.Pace().Election/2) // the leader may have answered before that follower
+	return w.isRejected(ctx, node)
 }

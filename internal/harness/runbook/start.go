@@ -1,6 +1,7 @@
 package runbook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,16 +151,19 @@ func (s Starter) HasExited(ctx context.Context, node string) bool {
 // AwaitReady waits until the nodes are ready, and TCP has recovered from all partitions. It restarts each node that exits, as a service
 // manager does. The record of exits decides whether the node had a cause.
 func (s Starter) AwaitReady(ctx context.Context, nodes ...string) error {
+	var earlier error // the last wait may have been too short for an answer
 	for {
 		waiting, cancel := context.WithTimeout(ctx, restartDelay)
 		err := polling.AwaitReady(waiting, s.Cluster, s.System, nodes...)
 		cancel()
 		if err == nil {
 			sleep.For(ctx, time.Until(s.Cluster.(control.Retransmitter).Retransmitted()))
+			return nil
 		}
-		if err == nil || ctx.Err() != nil {
-			return err
+		if ctx.Err() != nil {
+			return cmp.Or(earlier, err)
 		}
+		earlier = err
 
 		for _, node := range nodes {
 			if !s.HasExited(ctx, node) {
