@@ -49,7 +49,7 @@ func (o outsider) admit(t *testing.T, c *Cluster, service string) {
 	runDocker(t, "network", "connect", o.name, container)
 }
 
-// hiddenServer is a project whose compose file doesn't show the outsider: only a Dockerfile has the address, to which api and worker forward.
+// hiddenServer is a project whose compose file doesn't show the outsider: only the Dockerfile of api and worker has its address.
 const hiddenServer = `
 services:
   api: {build: ., ports: ["8000"]}

@@ -239,8 +239,9 @@ func (h *appHunt) recordRun(run *activeRun, outcome *hunt.Outcome) {
 	h.announceMilestones()
 }
 
-// advanceDependencies advances the entries at the dependencies of each service with an undeclared exit. A declaration accepts only the errors
-// that the hunt has seen, and the first pass causes neither a timeout nor an error reply. Without these entries, the next hunt would ask again.
+// advanceDependencies advances the entries at the dependencies of each service with an undeclared exit. A declaration accepts only
+// the errors that the hunt has seen, and the first pass may cause neither a timeout nor an error reply. Without these entries, the next
+// hunt would ask again.
 func (h *appHunt) advanceDependencies() {
 	for _, container := range h.list.Known.Containers {
 		namesContainer := func(missing declare.Missing) bool { return slices.Contains(missing.Containers, container.Name) }

@@ -49,7 +49,8 @@ func ServiceExits(rec *record.Record) check.Report {
 		reasons = append(reasons, `"disconnected" in the field exits no longer matches any exit, so the new line replaces yours`)
 	}
 
-	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(declared, patterns...), Containers: containers}
+	missing := declare.Missing{Why: strings.Join(reasons, "; "), Field: "exits", Patterns: append(declared, patterns...)}
+	missing.Containers = containers
 	looked := humanize.Count(len(exited), "exit") + " and " + humanize.Count(len(logged), "log line")
 	c := check.Report{Looked: looked, Attach: func(r *verdict.Result) { r.LastLines = lastLines }}
 	c.Lacks(missing)
