@@ -30,5 +30,5 @@ func failsCalls(e ledger.Entry, link application.Link) bool {
 
 	isCall := strike.Sender == link.Client && strike.Receiver == link.Server
 	isReply := strike.Sender == link.Server && strike.Receiver == link.Client
-	return (isCall || isReply) && strike.Times == 1 && slices.Contains(failingCalls, strike.Fault)
+	return (isCall || isReply) && slices.Contains(failingCalls, strike.Fault)
 }

@@ -60,7 +60,7 @@ func TestAnUndeclaredExitHidesNoFailureOfAnotherService(t *testing.T) {
 
 func TestTheFirstPassGoesOnToTheDependenciesOfAServiceWithAnUndeclaredExit(t *testing.T) {
 	for container, wanted := range map[string]ledger.Status{"api": ledger.Undeclared, "worker": ledger.Pending} {
-		a := newApp()
+		a := newApp().withSteps()
 		s, _ := a.hunt(t, func(h *hunt.Hunt, subject *swarm.Subject) {
 			a.withExits(h, subject)
 			exiting := h.Guided
@@ -73,8 +73,10 @@ func TestTheFirstPassGoesOnToTheDependenciesOfAServiceWithAnUndeclaredExit(t *te
 		})
 
 		statuses := statusesOf(s)
-		if statuses["long-cut at api → db"] != wanted || statuses["stop at db"] != wanted || statuses["stop at api"] != ledger.Pending {
-			t.Errorf("after an exit of %s, the entries are %v", container, statuses)
+		for _, entry := range []string{"long-cut at api → db", "stop at db", "step-reset-often at api → db: INSERT"} {
+			if statuses[entry] != wanted || statuses["stop at api"] != ledger.Pending {
+				t.Errorf("after an exit of %s, want %s to be %s, but the entries are %v", container, entry, wanted, statuses)
+			}
 		}
 	}
 }
