@@ -154,7 +154,8 @@ func TestAHealBringsBackTheNodesOfAKilledRun(t *testing.T) {
 		until [ "$(states)" = "exited paused running" ]; do kill -0 $! || exit 1; sleep 0.2; done
 		kill -9 $!; wait $!
 		raftlab fault heal --project %[1]s --token-file %[2]s/token --out %[2]s/runs && states`
-	said, code := e2e.Shell(t, ".", fmt.Sprintf(script, c.name, c.dir))
+	e2e.WriteFiles(t, c.dir, map[string]string{"kill.sh": fmt.Sprintf(script, c.name, c.dir)})
+	said, code := e2e.Shell(t, ".", "sh "+filepath.Join(c.dir, "kill.sh"))
 
 	if code != 0 || !strings.Contains(said, "running running running") {
 		t.Errorf("exit code %d:\n%s", code, said)
