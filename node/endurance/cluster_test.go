@@ -206,7 +206,7 @@ func (w *cluster) settle() (linearizability.Counts, monitoring.Observed) {
 	w.must(w.load.Stop())
 	statuses, err := kvdtest.AwaitConverged(patient(w.t), w, w.system)
 	w.must(err)
-	_, err = loadgen.ReadAll(patient(w.t), w, w.system, w.recorder, w.generator, 1000, time.Second, patience)
+	_, err = loadgen.ReadAll(patient(w.t), w, nil, w.system, w.recorder, w.generator, 1000, time.Second, patience)
 	w.must(err)
 	logs, failed, err := polling.ReadLogs(patient(w.t), w, w.system)
 	if err != nil && !errors.Is(err, harness.ErrUnsupported) || len(failed) > 0 {

@@ -14,6 +14,7 @@ import (
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
 	"raftlab/internal/history/frequent"
+	"raftlab/internal/sets"
 	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )
@@ -21,10 +22,12 @@ import (
 // ReadAll executes the final operations of the generator at every node, such as a read of every key. ReadAll repeats each
 // operation until it succeeds. An attempt takes at most `timeout`. In the history, every attempt is a separate operation. ReadAll
 // uses one client for each node, and numbers these clients from firstClient. The clients of the load must have other numbers.
+// Only `members` may answer in the place of a follower.
 //
 // If an operation has not succeeded after the time `bound`, the error names it and its most frequent error, and wraps ErrNotInTime.
 // If ctx ends first, the error wraps only the cause.
-func ReadAll(ctx context.Context, c harness.Cluster, s harness.System, rec Recorder, generator workload.Generator, firstClient int, timeout, bound time.Duration) (Counts, error) {
+func ReadAll(ctx context.Context, c harness.Cluster, members []string, s harness.System, rec Recorder, generator workload.Generator,
+	firstClient int, timeout, bound time.Duration) (Counts, error) {
 	nodes := control.Names(c)
 	counts := &tally{}
 	counts.enter(harness.FinalReads)
@@ -40,7 +43,8 @@ func ReadAll(ctx context.Context, c harness.Cluster, s harness.System, rec Recor
 			}
 			defer client.Close()
 
-			client = &leaderSeeker{Client: client, cluster: c, system: s, node: node, from: time.Now().Add(min(seekLeaderAfter, bound/2))}
+			from := time.Now().Add(min(seekLeaderAfter, bound/2))
+			client = &leaderSeeker{Client: client, cluster: c, system: s, others: sets.Without(members, node), from: from}
 			for errs[i] == nil {
 				op, more := generator.Final(node)
 				if !more {

@@ -144,7 +144,7 @@ func TestTheHistoryOfALoadWithAKilledNodeIsComplete(t *testing.T) {
 	if err != nil || len(statuses) != 3 {
 		t.Fatalf("AwaitConverged returned %v and the error %v, want three statuses", statuses, err)
 	}
-	final, err := loadgen.ReadAll(withDeadline(t, 10*time.Second), c, system, rec, w, 100, time.Second, 10*time.Second)
+	final, err := loadgen.ReadAll(withDeadline(t, 10*time.Second), c, nil, system, rec, w, 100, time.Second, 10*time.Second)
 	if err != nil || final.Total.OK < 30 || final.Total.OK%3 != 0 {
 		t.Fatalf("ReadAll returned %+v and the error %v; want at least 30 successful reads, the same number at each of 3 nodes", final, err)
 	}

@@ -1,12 +1,11 @@
 package loadgen
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/harness/control"
-	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -19,7 +18,7 @@ type leaderSeeker struct {
 	harness.Client
 	cluster harness.Cluster
 	system  harness.System
-	node    string
+	others  []string  // the other members; a removed node may still take itself for the leader
 	from    time.Time // until then, it asks only its own node
 }
 
@@ -30,10 +29,10 @@ func (s *leaderSeeker) Do(ctx context.Context, op linearizability.Operation) lin
 		return own
 	}
 
-	for _, node := range sets.Without(control.Names(s.cluster), s.node) {
+	for _, node := range s.others {
 		result := s.doAt(ctx, node, op)
 		if result.Outcome != linearizability.Failed {
-			result.ServedBy = node
+			result.ServedBy = cmp.Or(result.ServedBy, node)
 			return result
 		}
 	}

@@ -106,7 +106,7 @@ func (r *Reader) ReadAll(ctx context.Context) (f *record.FinalReads, copies *rec
 
 // execute runs one pass of final operations, and adds its end, its successes and any error to f.
 func (r *Reader) execute(ctx context.Context, ops workload.Generator, history loadgen.Recorder, f *record.FinalReads) error {
-	counts, err := loadgen.ReadAll(ctx, r.Observer.Cluster, r.Clients.Prepared.System, history, ops,
+	counts, err := loadgen.ReadAll(ctx, r.Observer.Cluster, f.Nodes, r.Clients.Prepared.System, history, ops,
 		r.Clients.Count, r.Pace.OperationTimeout, f.Bound)
 	f.To = r.Observer.Now()
 	f.OK += counts.Total.OK
