@@ -19,6 +19,7 @@ var (
 	// These match the names of options.
 	ofOthers   = regexp.MustCompile(`(?i)peers?$|join|cluster$|member|seed|leader|nodes|servers`)
 	advertises = regexp.MustCompile(`(?i)advertis`)
+	listens    = regexp.MustCompile(`(?i)listen|bind`)
 	forClients = regexp.MustCompile(`(?i)client|api|kv|http|service`)
 	forOthers  = regexp.MustCompile(`(?i)raft|peer|metric|debug|pprof|admin|dash`)
 )
@@ -99,10 +100,9 @@ func (c *Cluster) separateHosts() {
 	}
 }
 
-// replaceHosts rewrites the line of a node. A store with an option for the address that it advertises only listens on its other ones,
-// and may need an IP address there, as etcd does.
+// replaceHosts rewrites the line of a node.
 func (c *Cluster) replaceHosts(n *node) {
-	hasAdvertised := slices.ContainsFunc(n.namedPorts(), func(p port) bool { return advertises.MatchString(p.option) })
+	advertised := sets.Filter(n.namedPorts(), func(p port) bool { return advertises.MatchString(p.option) })
 	option := ""
 	for _, words := range [][]string{n.variables, n.args} {
 		for i, word := range words {
@@ -111,13 +111,22 @@ func (c *Cluster) replaceHosts(n *node) {
 				option, value, _ = strings.Cut(word, "=")
 			}
 
-			isForListening := hasAdvertised && !advertises.MatchString(option) && oneAddress.MatchString(value)
+			isForListening := isOnlyForListening(option, value, advertised)
 			words[i] = address.ReplaceAllStringFunc(word, func(text string) string { return c.withHost(n, text, isForListening) })
 			if loopback.MatchString(words[i]) {
 				c.doubt("%s is a loopback address, which can't reach other nodes; use n1, n2 and so on as host names", words[i])
 			}
 		}
 	}
+}
+
+// isOnlyForListening reports whether no peer learns the address in an option, because the node advertises another one. A store may need
+// an IP address there, as etcd does.
+func isOnlyForListening(option, value string, advertised []port) bool {
+	if len(advertised) == 0 || advertises.MatchString(option) || ofOthers.MatchString(option) || !oneAddress.MatchString(value) {
+		return false
+	}
+	return listens.MatchString(option) || slices.ContainsFunc(advertised, func(p port) bool { return strings.HasSuffix(value, ":"+p.number) })
 }
 
 func (c *Cluster) withHost(n *node, text string, isForListening bool) string {

@@ -25,7 +25,7 @@ func TestEachLocalAddressGetsTheNameOfItsNode(t *testing.T) {
 		". -raft :700A -http :800A -join http://localhost:8001":               "[-raft n2:7002 -http n2:8002 -join http://n1:8001] [8002]",
 		". localhost:800A localhost:800B localhost:800C":                      "[n2:8002 n3:8003 n1:8001] [8002]",
 		". -raft :700A -http :800A -bootstrap localhost:7001":                 "[-raft n2:7002 -http n2:8002 -bootstrap n1:7001] [8002]",
-		". -api :800A -listen=http://localhost:700A -advertise :700A":         "[-api 0.0.0.0:8002 -listen=http://0.0.0.0:7002 -advertise n2:7002] [8002]",
+		". -api :800A -listen=http://localhost:700A -advertise :700A":         "[-api n2:8002 -listen=http://0.0.0.0:7002 -advertise n2:7002] [8002]",
 		"PORT=80 . -peers 'nB:80 nC:80'":                                      "[-peers n3:80 n1:80] [80]",
 	} {
 		var lines []string
