@@ -173,8 +173,13 @@ func (c *churn) join(i *Injection, name *string) []churnStep {
 
 // admit returns the steps that add an empty node that runs.
 func (c *churn) admit(i *Injection, node *string) []churnStep {
+	change := c.change(i, harness.AddTask, node)
+	add := func(ctx context.Context) error {
+		defer superviseJoin(ctx, i, *node)()
+		return change(ctx)
+	}
 	serve := func(ctx context.Context) error { return awaitAdded(ctx, i, *node) }
-	return []churnStep{c.change(i, harness.AddTask, node), serve}
+	return []churnStep{add, serve}
 }
 
 // retire returns the steps that remove a node and end it.

@@ -203,11 +203,11 @@ func (r Record) AtWorst() Effect {
 }
 
 // SparesLeader reports whether the leader can continue to lead during the fault, so that no election is necessary: the fault affects only
-// other nodes, and leaves the leader a majority. The result is false if the fault changes the members or their timers.
+// other nodes, and leaves the leader a majority. The result is false if the fault changes the members, their timers or their terms.
 func (r Record) SparesLeader() bool {
 	impact := r.Fault.Kind.Type().Impact
 	target := impact.Cut == nil && slices.Contains(r.Nodes, r.Leader)
-	return r.Leader != "" && !target && impact.Members == Unchanged && !impact.Timers &&
+	return r.Leader != "" && !target && impact.Members == Unchanged && !impact.Timers && !r.Fault.RaisesTerm() &&
 		!r.HitLeader && !r.AtWorst().Loses(r.Leader, r.Voters())
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"raftlab/chaos/internal/fault/operator"
@@ -12,7 +13,9 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/sets"
+	"raftlab/internal/sleep"
 )
 
 // operator sends the commands of the fault.
@@ -98,4 +101,27 @@ func (i *Injection) noteVoter(node string) {
 	times := map[string]time.Duration{node: i.operator().Log.Now()} // a new map, because copies of the record share the old one
 	maps.Copy(times, *since)
 	*since = times
+}
+
+// superviseEvery has odd nanoseconds, so that nothing else happens at the same moment, and a seed repeats the run.
+const superviseEvery = time.Second + 613
+
+// superviseJoin restarts a node of raftd that gives up at its join timeout, as its guide says, until the call of the result. The cluster can
+// only add a node that runs.
+func superviseJoin(ctx context.Context, i *Injection, node string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var supervising sync.WaitGroup
+	supervising.Go(func() {
+		for runbook.GuideOf(i.System) != nil && sleep.For(ctx, superviseEvery) {
+			exit := i.exits().Last(ctx, node)
+			if exit.IsAllowed() && exit.Cause.Kind == exits.Joining {
+				_ = startIfEnded(context.WithoutCancel(ctx), i, node) // the command that adds the node then fails too
+			}
+		}
+	})
+
+	return func() {
+		cancel()
+		supervising.Wait()
+	}
 }

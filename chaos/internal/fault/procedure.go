@@ -237,9 +237,11 @@ func (p *procedure) heal(ctx context.Context, steps func(context.Context)) error
 	return errors.Join(p.err, startEnded(ctx, p.i))
 }
 
-// Verify needs no probes, because each step has observed its own effect. Another fault may explain a breach, which then proves nothing.
+// Verify needs no probes, because each step has observed its own effect. A breach proves nothing if another fault may explain it,
+// or if virtual time has stopped the nodes, as at an interrupt.
 func (p *procedure) Verify(i *Injection, f *Findings) {
-	if found, isBreach := errors.AsType[breach](p.err); isBreach && !i.Seen.Hushed {
+	found, isBreach := errors.AsType[breach](p.err)
+	if isBreach && !i.Seen.Hushed && i.Cluster.(control.Exact).Broken() == nil {
 		f.breach = found.Error()
 	}
 	f.cutsPower = p.cutsPower

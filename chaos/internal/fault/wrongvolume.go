@@ -42,6 +42,9 @@ func init() {
 	})
 }
 
+// RaisesTerm reports whether a fault starts a node on a copy. The node then skips all terms in which it may have voted, which causes an election.
+func (f Fault) RaisesTerm() bool { return f.Kind == WrongVolume && f.Word("data") == "copied" }
+
 // wrongStartDelay lets a fault inside of this one isolate the targets first.
 const wrongStartDelay = 500 * time.Millisecond
 

@@ -40,8 +40,11 @@ var (
 	}
 
 	ordinarySteps = []operatorStep{
-		{3, `at 0s {add all|replace follower} for 900ms
+		{2, `at 0s add all for 900ms
 			at {5|20|40|80}ms {crash|partition} leader for {900ms|4s}`},
+		// A partition would leave the node that is replaced connected to the leader.
+		{1, `at 0s replace follower for 900ms
+			at {5|20|40|80}ms crash leader for {900ms|4s}`},
 		{1, `at 0s wipe {follower|leader} for 900ms`},
 		{1, `at 0s crash {leader|follower|all} signal={KILL|TERM} for 900ms`},
 		{1, `at 0s {partition|pause} {leader|follower} for 3s`},

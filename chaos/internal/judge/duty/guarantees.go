@@ -91,7 +91,7 @@ func (m *Model) unsettledBy(f fault.Record) (times []control.Interval) {
 		return append(times, control.Interval{From: f.From, To: intervals.Always.To})
 	case f.Fault.Kind == fault.Rotate: // it must disturb nothing
 		return times
-	case !slices.Contains(clearCut, f.Fault.Kind):
+	case !slices.Contains(clearCut, f.Fault.Kind), f.Fault.RaisesTerm():
 		return append(times, whole)
 	case (isHandover(f) || f.SparesLeader()) && m.isAlone(f):
 		return times
