@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 )
 
@@ -44,7 +45,18 @@ func ColumnsOf(requests []Request) Columns {
 func (c Columns) Head() string { return c.join(clusterHeads()) }
 
 // Line returns the line of the runs that share a name.
-func (c Columns) Line(runs Table) string { return c.join(runs.clusterCells(faultsWidth)) }
+func (c Columns) Line(runs Table) string {
+	cells := runs.clusterCells(faultsWidth)
+	checker := &cells[len(cells)-2]
+	result := &cells[len(cells)-1]
+	*checker = strings.TrimSuffix(*checker, " + porcupine") // the column is too narrow for both
+
+	if len(runs) > 1 && len(runs.With(chaos.Pass)) == len(runs) {
+		cells[0] += fmt.Sprintf(" (%d seeds)", len(runs))
+		*result = verdictWord(chaos.Pass)
+	}
+	return c.join(cells)
+}
 
 func (c Columns) join(cells []string) string {
 	for i, cell := range cells {

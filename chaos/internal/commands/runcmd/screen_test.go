@@ -99,7 +99,7 @@ func TestTheRunsOfARowShareALineEvenIfTheSuiteEndsEarly(t *testing.T) {
 	table := several.RunShowingProgress(t.Context(), &said, batch.Batch{Requests: runs, Execute: passWordily, Enough: isSecond})
 	table.Print(&said)
 
-	if strings.Count(said.String(), "\ndefault ") != 1 || !strings.Contains(said.String(), "PASS (2 of 2)") {
+	if strings.Count(said.String(), "\ndefault ") != 1 || !strings.Contains(said.String(), "default (2 seeds)") {
 		t.Errorf("got:\n%s", &said)
 	}
 }
