@@ -167,8 +167,10 @@ func TestVoterWhoseRemovalIsNotCommittedMustAgreeToo(t *testing.T) {
 	cl.crash(3)
 	cl.Heal()
 	cl.start(2)
-	cl.passTimeout(2)
-	cl.settle()
+	for range 2 { // the first campaign only learns the high term of the copied node
+		cl.passTimeout(2)
+		cl.settle()
+	}
 	if role := cl.members[2].raft.Role(); role == raft.Leader {
 		t.Fatal("n2 leads without the entry that n1 and n3 had committed")
 	}
