@@ -155,6 +155,8 @@ type Failures struct {
 
 	// OfNodes means that Run is about nodes that did not form a cluster, although the lab and the client program worked.
 	OfNodes bool `json:"of_nodes,omitempty"`
+	// Bootstrap means that these nodes had been started as the store's guide says, in virtual time. No slow machine explains that.
+	Bootstrap bool `json:"bootstrap,omitempty"`
 	// StoppedByGuard is only in the files of 0.4.0: see upgradeStopped.
 	StoppedByGuard bool `json:"blocked,omitempty"`
 }

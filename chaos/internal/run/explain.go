@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/runbook"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -86,11 +87,13 @@ func (d *teardown) explain(ctx context.Context, r *record.Record, failed error) 
 	if failed == nil || isBroken || isApplication(o.System) {
 		return failed
 	}
+	hasStalled := errors.Is(failed, runbook.ErrBootstrap)
 	if o.Cluster != nil && !r.Interrupted {
 		failed = dead.Before(ctx, o.Cluster, failed)
 	}
 	labHasWorked := ctx.Err() == nil && r.Obstacle == "" && r.Halt == nil
 	r.Failed.OfNodes = labHasWorked && !refused(failed) && !d.test.isDeclaredExit(failed)
+	r.Failed.Bootstrap = r.Failed.OfNodes && hasStalled
 	return failed
 }
 

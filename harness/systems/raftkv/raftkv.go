@@ -197,7 +197,11 @@ func (s *System) PreVotes() bool { return true }
 // ExpectedExits matches the errors with which raftd ends on purpose. Such an exit gives no warning, but still needs a fault as its cause.
 // If closing the log fails too, that error is a second line.
 func (s *System) ExpectedExits() *regexp.Regexp {
-	return regexp.MustCompile(`^code 1: (raftd|wal): .*(input/output error|no space left|disk is full|damaged|older copy|excluded|removed|format|version)`)
+	causes := `input/output error|no space left|disk is full|damaged|older copy|excluded|removed|format|version`
+	if s.deployment.JoinTimeout > 0 { // the lab keeps nodes waiting for longer than that
+		causes += `|\(tried for |failed to join the cluster within`
+	}
+	return regexp.MustCompile(`^code 1: (raftd|wal): .*(` + causes + `)`)
 }
 
 // Promised adds to chaos.Test.Promised: raftd serves whenever a majority is connected.

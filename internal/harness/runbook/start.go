@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/cluster"
 	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
@@ -42,6 +43,12 @@ const (
 	restartDelay = time.Second
 )
 
+// ErrBootstrap means that the nodes were left alone for the rest of the start's time, and did not all become ready.
+var ErrBootstrap = errors.New("the nodes did not form a cluster")
+
+// usageExit is the exit code of a node that refuses its command line, as in sysexits.h.
+const usageExit = 64
+
 // Bootstrap starts all nodes, each after a delay, interrupts some, and returns when all are ready. Each node has its own random numbers.
 func (s Starter) Bootstrap(ctx context.Context, randomOf func(node string) *rand.Rand) error {
 	guide := GuideOf(s.System)
@@ -60,10 +67,13 @@ func (s Starter) Bootstrap(ctx context.Context, randomOf func(node string) *rand
 		}
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.AwaitReady(ctx, nodes...)
 	}
-	return s.AwaitReady(ctx, nodes...)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("%w: %w", ErrBootstrap, err)
+	}
+	return err
 }
 
 // Start starts a node, and interrupts two of three starts. The interruption is over when Start returns, but the node may be down.
@@ -166,8 +176,12 @@ func (s Starter) AwaitReady(ctx context.Context, nodes ...string) error {
 		earlier = err
 
 		for _, node := range nodes {
-			if !s.HasExited(ctx, node) {
+			probe, err := s.Cluster.Probe(ctx, node)
+			if err != nil || probe.State != harness.Exited {
 				continue
+			}
+			if probe.Exit == usageExit { // a restart would not help
+				return cluster.AwaitReady(ctx, s.Cluster, s.System, node) // its error quotes the log
 			}
 			if err := s.Cluster.Start(ctx, node); err != nil {
 				return fmt.Errorf("restart %s: %w", node, err)

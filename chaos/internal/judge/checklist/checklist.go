@@ -171,7 +171,7 @@ var all = []Check{
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: Procedures, Class: Safety, Excuse: Certain,
 		Headline: "The system contradicted its operator's guide.",
-		FailsIf: "a step of `restore`, `rotate` or `wrong-volume` doesn't have the result that raftd's guide promises, or a joining " +
+		FailsIf: "a staggered bootstrap or a step of `restore`, `rotate` or `wrong-volume` doesn't have the result that raftd's guide promises, or a joining " +
 			"node of raftd gives up after a leader has contacted it"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		Headline: "The run left containers or processes behind.",

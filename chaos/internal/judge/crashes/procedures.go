@@ -10,11 +10,14 @@ import (
 	"raftlab/chaos/internal/record"
 )
 
-// Procedures fails if a store has contradicted its operator's guide: in a step of a fault, or by giving up a join that a leader had
-// accepted. It is absent unless the run has such a step or such a join.
+// Procedures fails if a store has contradicted its operator's guide: in the bootstrap, in a step of a fault, or by giving up a join that a
+// leader had accepted. It is absent unless the run has such a step or such a join.
 func Procedures(rec *record.Record) check.Report {
 	var looked int
 	var breaches []string
+	if rec.Failed.Bootstrap {
+		breaches = append(breaches, rec.Failed.Run)
+	}
 	for _, f := range rec.Injections() {
 		if f.Fault.Kind.FollowsGuide() {
 			looked++
@@ -25,7 +28,7 @@ func Procedures(rec *record.Record) check.Report {
 	}
 
 	for _, e := range rec.JudgedExits() {
-		gaveUp := e.Verdict == exits.Excused && e.Cause.Kind == exits.Joining
+		gaveUp := e.IsAllowed() && e.Cause.Kind == exits.Joining
 		if gaveUp && rec.Guarantees != nil && knewLeader(rec, e.Exit) {
 			breaches = append(breaches, fmt.Sprintf("%s, although a leader had already contacted it", e))
 		}

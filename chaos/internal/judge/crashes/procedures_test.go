@@ -24,6 +24,16 @@ func TestABreachOfTheGuideFailsTheRun(t *testing.T) {
 	}
 }
 
+func TestAStalledBootstrapFailsTheRun(t *testing.T) {
+	rec := new(record.Record)
+	rec.Failed.Run = "the nodes did not form a cluster"
+	rec.Failed.Bootstrap = true
+
+	if got := Procedures(rec); got.Verdict != verdict.Fail {
+		t.Errorf("got %v", got.Verdict)
+	}
+}
+
 func TestAJoiningNodeMayGiveUpOnlyBeforeALeaderContactsIt(t *testing.T) {
 	for leader, fails := range map[string]bool{"": false, "n1:7000": true} {
 		rec := new(record.Record)
