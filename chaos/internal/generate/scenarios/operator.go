@@ -24,7 +24,9 @@ type operatorStep struct {
 // The weights follow the history of raftd's bugs, in which most lost data came from bootstrapping and restoring.
 var (
 	restoreStep = operatorStep{8, `at 0s restore source={backup|backup|memory|survivor|survivor} old={none|late|hangs} for 100ms`}
-	rotateStep  = operatorStep{5, `at 0s rotate for 3s`}
+	// deleteStep needs the few, small writes of registers. A busy node may rightly compact the lost files away before it looks for them.
+	deleteStep = operatorStep{2, `at 0s wrong-volume {follower|leader} data=deleted fix={return|replace} for 3s`}
+	rotateStep = operatorStep{5, `at 0s rotate for 3s`}
 	// upgradeStep needs no weight, because the first restart of a node drops its --hold-format-level.
 	upgradeStep = operatorStep{0, `at 0s rolling all signal=TERM for 1s`}
 
@@ -36,7 +38,6 @@ var (
 		{1, `at 0s wrong-volume majority join={usual|usual|none} for 5s
 			at 100ms partition same for 3s`},
 		{4, `at 0s wrong-volume {follower|leader} data={rolled-back|copied} fix={return|replace} for 3s`},
-		{2, `at 0s wrong-volume {follower|leader} data=deleted fix={return|replace} for 3s`},
 	}
 
 	ordinarySteps = []operatorStep{
@@ -75,7 +76,7 @@ func drawOperator(seed uint64, guide runbook.Guide, c Cluster) schedule.Schedule
 
 	choices := slices.Clone(mistakeSteps)
 	if !c.KeepsCluster {
-		choices = append(choices, restoreStep)
+		choices = append(choices, deleteStep, restoreStep)
 	}
 	if setup.CredentialFiles != "" {
 		choices = append(choices, rotateStep)
