@@ -90,12 +90,14 @@ func (g guide) Rotate() (isLast bool) {
 	return deployment.Rotation(g.rotation.Add(1)).IsComplete()
 }
 
-var certificateExpiry = regexp.MustCompile(`(?m)^raft_certificate_expiry_timestamp_seconds (\S+)`)
+const expiryMetric = "raft_certificate_expiry_timestamp_seconds"
+
+var certificateExpiry = regexp.MustCompile(`(?m)^` + expiryMetric + ` (\S+)`)
 
 func (g guide) CheckRotated(ctx context.Context, endpoint string) error {
 	rotation := deployment.Rotation(g.rotation.Load())
 	if g.deployment.TLS {
-		metrics, err := g.Call(ctx, http.MethodGet, endpoint, "/metrics")
+		metrics, err := g.metric(ctx, endpoint, expiryMetric)
 		if err != nil {
 			return err
 		}

@@ -2,8 +2,6 @@ package raftkv
 
 import (
 	"cmp"
-	"context"
-	"net/http"
 
 	"raftlab/internal/harness/mixed"
 )
@@ -16,9 +14,7 @@ func (s *System) clusterOfMixed() mixed.Cluster {
 		Addresses:     s.advertised,
 		CheckReply:    s.checkReply,
 		TimersChanged: s.timersChanged.Load,
-		Metrics: func(ctx context.Context, address, name string) ([]byte, error) {
-			return s.Call(ctx, http.MethodGet, address, "/metrics?name[]="+name) // those of the Go runtime differ between two runs of a seed
-		},
+		Metrics:       s.metric,
 	}
 }
 

@@ -247,6 +247,11 @@ func (s *System) Version(ctx context.Context, endpoint string) (string, error) {
 	return strings.TrimSpace(string(body)), err
 }
 
+// metric returns the lines of /metrics with one name. Those of the Go runtime would differ between two runs of a seed.
+func (s *System) metric(ctx context.Context, endpoint, name string) ([]byte, error) {
+	return s.Call(ctx, http.MethodGet, endpoint, "/metrics?name[]="+name)
+}
+
 func (s *System) get(ctx context.Context, endpoint, path string, reply any) error {
 	body, err := s.Call(ctx, http.MethodGet, endpoint, path)
 	if err != nil {
