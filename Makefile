@@ -191,7 +191,7 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@printf 'FROM raftlab/campaign:dev\nCOPY kubectl /usr/local/bin/\n' > bin/lab/Dockerfile
 	@$(ENGINE) build raftlab/lab:dev bin/lab
 
-# Without S, this runs the suite in chaos/internal/commands/runcmd/suite.go. MUTANT has a default only for the images.
+# Without S, this runs the suite in chaos/internal/commands/runcmd/suite_rows.go. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
 chaos: no-table lab ## run clusters under faults, and write runs/table.html and runs/junit.xml: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
 	@$(if $(COVER),$(COVER_ENV)) bin/raftlab run $(if $(S),$(S) --sim-seeds 500,--suite all) $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
