@@ -24,7 +24,7 @@ func init() {
 		Impact: Impact{Nodes: Ended}, Uses: usesGuide, Timeout: procedureTimeout, Target: All, Check: onlyAll,
 		Params: []Param{
 			{Name: "source", Unit: Word, Default: "backup", Words: []string{"backup", "memory", "survivor"},
-				Means: "memory: the backup is taken after all nodes have lost their log files; survivor: raftd recover"},
+				Means: "memory: the backup comes from running nodes that have lost their log files; survivor: raftd recover"},
 			{Name: "old", Unit: Word, Default: "none", Words: []string{"none", "late", "hangs"},
 				Means: "a node of the old cluster starts after the new one, or hangs while that starts"},
 		},

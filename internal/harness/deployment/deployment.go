@@ -89,7 +89,7 @@ func Parse(text string, drawn Deployment) (Deployment, error) {
 		}
 		setting := settings.Lookup(name)
 		if setting == nil {
-			return Deployment{}, fmt.Errorf("unknown setting %q; %s", name, suggest.Hint(name, names(settings), ""))
+			return Deployment{}, fmt.Errorf("unknown setting %q; %s", name, suggest.Hint(name, append(names(settings), Drawn), ""))
 		}
 		if setting.Value.Set(value) != nil || strings.HasPrefix(value, "-") {
 			return Deployment{}, fmt.Errorf("%s: %s must be %s", word, name, setting.Usage)
