@@ -37,7 +37,10 @@ func TestTheSharedPackagesImportNothingAboveThem(t *testing.T) {
 }
 
 func TestTheLabsSideOfTheHarnessImportsNeitherTheFaultsNorRaftd(t *testing.T) {
-	forbid(t, []string{"./harness/..."}, "chaos", "node", "raft")
+	// Package mixed is a part of raftd's adapter, and tests the Go client. A test of package harness limits what the adapter imports.
+	const mixed = "/internal/harness/mixed"
+	packages := slices.DeleteFunc(goList(t, "./harness/..."), func(pkg string) bool { return strings.HasSuffix(pkg, mixed) })
+	forbid(t, packages, "chaos", "node", "raft")
 }
 
 func TestTheHiddenSideOfTheNodeImportsNothingFromTheLab(t *testing.T) {

@@ -16,6 +16,9 @@ func TestAnInterruptedRunInAPodHasTimeToHealEveryFault(t *testing.T) {
 	pod := p.Invocation().JobSpec()["template"].(kubernetes.Object)["spec"].(kubernetes.Object)
 	grace := time.Duration(pod["terminationGracePeriodSeconds"].(int)) * time.Second
 	for _, f := range fault.Types() {
+		if f.Kind.FollowsGuide() { // it needs virtual time, so no pod injects it
+			continue
+		}
 		if needs := 2*f.Timeout + 2*time.Minute; grace < needs { // injection and heal, and then the clean-up and the report
 			t.Errorf("Kubernetes kills the pod %v after an interrupt, but with the fault %s the run can need %v to end", grace, f.Kind, needs)
 		}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/docker/go-units"
+	"strconv"
+	"strings"
 )
 
 // This file has the types of settings that package flag lacks.
@@ -30,8 +30,16 @@ func (s Size) String() string {
 }
 
 func (s *Size) Set(text string) error {
-	bytes, err := units.RAMInBytes(text)
-	*s = Size(bytes)
+	unit := Size(1)
+	for suffix, bytes := range map[string]Size{"KiB": KiB, "MiB": MiB, "GiB": 1024 * MiB} {
+		if number, found := strings.CutSuffix(text, suffix); found && unit == 1 {
+			text = number
+			unit = bytes
+		}
+	}
+
+	number, err := strconv.ParseUint(text, 10, 31)
+	*s = Size(number) * unit
 	return err
 }
 

@@ -108,7 +108,7 @@ func TestTheDescriptionHasEveryErrorCodeInTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := regexp.MustCompile(`(?:refuse\((?:status|http\.Status\w+), |unavailable\(|pending\(|code(?::| =) +|http\.Status\w+, |(?:noLeader|memberTooOld) += )"([a-z]+(?:_[a-z]+)*)"`)
+	code := regexp.MustCompile(`(?:refuse\((?:status|http\.Status\w+), |unavailable\(|pending\(|code(?::| =) +|http\.Status\w+, |(?:noLeader|memberTooOld|tooManyRequests) += )"([a-z]+(?:_[a-z]+)*)"`)
 	served := []string{"starting"} // by package main
 	for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		source, err := os.ReadFile(file)

@@ -20,12 +20,13 @@ import (
 // passWordily gives a row a PASS with wide figures and long remarks.
 func passWordily(_ context.Context, row *batch.Row) error {
 	row.Verdict = chaos.Pass
-	row.Counts.Operations = 999_999
 	if row.SimulatorSeeds > 0 {
+		row.Counts.Operations = 999_999
 		row.Simulated = &batch.Simulation{Seeds: row.SimulatorSeeds, Faults: 999_999}
 		return nil
 	}
 
+	row.Counts.Operations = 49_999 // a line adds up its seeds
 	row.FirstWrite = 12345 * time.Millisecond
 	row.Limits = []string{strings.Repeat(row.Name+" ", 40)}
 	for _, kind := range []fault.Kind{fault.Partition, fault.Crash, fault.Pause, fault.Replace, fault.Add, fault.Wipe} {

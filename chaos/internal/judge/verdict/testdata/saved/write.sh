@@ -173,6 +173,8 @@ done
 derived exit-no-room-fails exit-stop-undeclared-fails "$(cause no-room 2) | .exits.all[0] += {code: 139, at_ns: (8 | s)}"
 derived exit-starting-excused exit-stop-undeclared-fails "$(cause starting) | .exits.all[0].line = \"failed to join the cluster\""
 derived exit-joining-excused exit-stop-undeclared-fails "$(cause joining) | .exits.all[0].line = \"failed to join the cluster\""
+derived exit-mistake-excused exit-stop-undeclared-fails "$(cause mistake) | .exits.all[0].code = 1"
+derived exit-mistake-fails exit-stop-undeclared-fails "$(cause mistake)"
 derived exit-joining-fails exit-stop-undeclared-fails "$(cause joining)"
 
 # Reports in logs.
