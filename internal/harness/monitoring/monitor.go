@@ -110,7 +110,7 @@ type Monitor struct {
 
 	mu      sync.Mutex // protects the fields below
 	seen    Observed
-	terms   map[string]uint64 // highest term that each node reported
+	terms   map[string]uint64 // latest term that each node reported
 	hashes  map[uint64]hashAt // first hash at each applied index, and the node that reported it
 	applied map[uint64]bool   // applied indexes that nodes have reported
 	states  map[string]bool   // hashes that nodes have reported

@@ -330,6 +330,23 @@ func TestATermCountsOnlyAfterAMajorityHasReachedIt(t *testing.T) {
 	})
 }
 
+func TestATermThatANodeHasLostCountsForNoMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2", "n3")
+		m := watch(t, s)
+		for _, terms := range [][]uint64{{1, 1, 1}, {1, 7, 1}, {1, 1, 1}, {1, 1, 7}} {
+			for i, node := range []string{"n1", "n2", "n3"} {
+				s.say(node, &harness.Status{Role: "follower", Term: terms[i]})
+			}
+			settle()
+		}
+
+		if terms := m.Observed().Terms; terms[len(terms)-1].Term != 1 {
+			t.Errorf("no two nodes were in term 7 at once, but the monitor reports the terms %+v", terms)
+		}
+	})
+}
+
 func TestAwaitConvergedNamesTheNodesThatDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted("n1", "n2")

@@ -35,7 +35,7 @@ func (m *Monitor) find(f Finding) {
 // noteTerm updates the highest term that a majority of the nodes has reached. noteTerm ignores nodes that have never
 // answered.
 func (m *Monitor) noteTerm(now time.Duration, node string, term uint64) {
-	m.terms[node] = max(m.terms[node], term)
+	m.terms[node] = term // not its highest: a node that has lost its data is no longer in that term
 	all := slices.Sorted(maps.Values(m.terms))
 	reached := all[(len(all)-1)/2]
 	if n := len(m.seen.Terms); n == 0 || reached > m.seen.Terms[n-1].Term {
