@@ -21,6 +21,9 @@ const (
 	treeKeys   = 6
 	pagesFirst = 2  // a listing takes precedence over abandoned ones only from its second page on
 	pauseTurns = 20 // in each, the lister abandons another listing
+
+	// precedenceLasts is how long a node keeps taking a listing for active after its last page; see "Listings" in node/API.md.
+	precedenceLasts = time.Minute
 )
 
 // list fills the tree, or lists it if that is done.
@@ -34,7 +37,11 @@ func (p *programs) list(ctx context.Context, op linearizability.Operation) error
 	} else if err == nil {
 		l := listing{httpCaller: p.newHTTPCaller(op.Node), position: fmt.Sprint("min_index=", version), id: "new"}
 		defer l.close()
+		l.hasRival = time.Since(p.listingBroke) < precedenceLasts
 		err = l.readWhileChanging(ctx, old, value)
+		if err != nil && err != errValuesLost {
+			p.listingBroke = time.Now()
+		}
 	}
 
 	if err == nil {
@@ -72,6 +79,7 @@ type listing struct {
 	position  string // the parameters of the next page
 	id        string // the header Raft-Listing
 	snapshots int    // that the node had installed before the first page; negative if it didn't tell
+	hasRival  bool   // an earlier listing has broken off, and the node may still keep its old values
 }
 
 const installedSnapshots = "raft_snapshots_installed_total"
@@ -136,10 +144,10 @@ func (l *listing) readPages(ctx context.Context, from, to int, want string) erro
 var errValuesLost = errors.New("the node has lost its old values")
 
 // explainChange returns a violation for list_changed, unless the node may have lost its old values. It does so when it restarts, which
-// breaks the connection, and when it installs a snapshot.
+// breaks the connection, when it installs a snapshot, and when two active listings need more than its memory for them.
 func (l *listing) explainChange(ctx context.Context, r reply) error {
 	snapshots, err := l.metric(ctx, l.address, installedSnapshots)
-	if err != nil || snapshots != l.snapshots || l.dials.Load() > 1 {
+	if err != nil || snapshots != l.snapshots || l.dials.Load() > 1 || l.hasRival {
 		return errValuesLost
 	}
 	return violation(fmt.Sprintf("a listing that needs %d bytes of old values has lost them, although its node has neither restarted nor "+

@@ -31,11 +31,12 @@ type programs struct {
 	first, second, watching *raftd.Client            // the first one stands in for the others unless they were drawn
 	pinned                  map[string]*raftd.Client // by the only node that it knows
 
-	lastAsked atomic.Value // the node of the latest request on a register
-	room      room
-	sum       sum
-	tree      string                      // the value of the lister's keys; empty if unknown
-	holder    atomic.Pointer[raftd.Lease] // the latest
+	lastAsked    atomic.Value // the node of the latest request on a register
+	room         room
+	sum          sum
+	tree         string                      // the value of the lister's keys; empty if unknown
+	listingBroke time.Time                   // when the lister last failed in the middle of a listing
+	holder       atomic.Pointer[raftd.Lease] // the latest
 }
 
 func startPrograms(a Application, c Cluster, addresses map[string]string) (*programs, error) {

@@ -147,6 +147,16 @@ func TestASnapshotExplainsAChangedListing(t *testing.T) {
 	})
 }
 
+func TestAnEarlierListingThatBrokeOffExplainsAChangedListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := programsAt(t, pages(listChanged))
+		p.listingBroke = time.Now()
+		if err := listAgain(p, t.Context(), linearizability.Operation{Node: "n1"}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestASlowSmallGetFailsOnlyForTheCheckOfGuarantees(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := programsAt(t, routes{"GET /v1/kv/": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }})
