@@ -35,7 +35,7 @@ type programs struct {
 	room         room
 	sum          sum
 	tree         string                      // the value of the lister's keys; empty if unknown
-	listingBroke time.Time                   // when the lister last failed in the middle of a listing
+	listingBroke time.Time                   // when a listing may last have broken off, by an error or a restart
 	holder       atomic.Pointer[raftd.Lease] // the latest
 }
 

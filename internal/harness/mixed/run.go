@@ -53,12 +53,16 @@ func (r *Run) current() (_ *programs, err error) {
 	defer r.mu.Unlock()
 
 	addresses := r.cluster.Addresses()
-	if r.programs != nil && len(r.programs.addresses) != len(addresses) {
+	restarts := r.programs != nil && len(r.programs.addresses) != len(addresses)
+	if restarts {
 		r.programs.end()
 		r.programs = nil
 	}
 	if r.programs == nil {
 		r.programs, err = startPrograms(r.application, r.cluster, addresses)
+	}
+	if restarts && err == nil {
+		r.programs.listingBroke = time.Now()
 	}
 	return r.programs, err
 }
