@@ -159,7 +159,8 @@ func (l *logAudit) checkLeader(b leaderBytes) {
 }
 
 func (l *logAudit) measure(d *driver.Driver, forgets int64) *logSample {
-	r, c := d.Raft(), l.config
+	r := d.Raft()
+	c := l.config
 	used, applied := l.store.StateBytes()
 	durableTerm, _ := r.TermAt(r.DurableIndex())
 	s := &logSample{

@@ -46,7 +46,8 @@ func (p *proposals) add(d *driver.Driver, proposals []driver.Proposal) {
 			p.forgets++
 		}
 
-		size, growth := int64(len(original.Command)), p.store.GrowthMax(original.Command)
+		size := int64(len(original.Command))
+		growth := p.store.GrowthMax(original.Command)
 		p.bytes.Add(size)
 		p.growth.Add(growth)
 
@@ -72,7 +73,8 @@ type load struct {
 }
 
 func (p *proposals) measureLoad(d *driver.Driver) load {
-	r, applied := d.Raft(), d.Status().Applied
+	r := d.Raft()
+	applied := d.Status().Applied
 	l := load{
 		Waiting: p.step.bytes, Uncommitted: logBytes(r, r.Committed(), r.LastIndex()),
 		Unapplied: logBytes(r, applied, r.Committed()), SinceSnapshot: logBytes(r, r.Snapshot().Index, r.LastIndex()),
