@@ -18,6 +18,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/internal/testenv"
@@ -336,24 +337,27 @@ func TestAJoiningNodeDoesNotHelpToStartAnotherCluster(t *testing.T) {
 	}
 }
 
-// Connections to n3:8000 time out. This node might have the data of a cluster, for example after a power cut in which the volumes of the
+// Connections to the silent node time out. This node might have the data of a cluster, for example after a power cut in which the volumes of the
 // other nodes were not mounted again.
 func TestNoClusterStartsWhileANodeDoesNotAnswer(t *testing.T) {
-	t.Parallel()
-	waiting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"address":"n2:8000","starting":"ffffffffffffffff"}`)
-	}))
-	defer waiting.Close()
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == "n3:8000" {
-			return nil, syscall.EHOSTUNREACH
+	const silent = "192.0.2.3:80"         // a name would need the resolver, which can't run in a bubble
+	synctest.Test(t, func(t *testing.T) { // on a busy machine, the other node would not answer in time either
+		waiting := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"address":"192.0.2.2:80","starting":"ffffffffffffffff"}`)
+		}))
+		dialWaiting := waiting.Client().Transport.(*http.Transport).DialContext
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == silent {
+				return nil, syscall.EHOSTUNREACH
+			}
+			return dialWaiting(ctx, network, address)
 		}
-		return dialer("")(ctx, network, address)
-	}
-	found, err := search(t, dial, strings.TrimPrefix(waiting.URL, "http://"), "n3:8000")
-	if found || err == nil || !strings.Contains(err.Error(), "n3:8000") {
-		t.Errorf("findCluster returned %t and the error %v, want false and an error that names n3:8000", found, err)
-	}
+
+		found, err := search(t, dial, "192.0.2.2:80", silent)
+		if found || err == nil || !strings.Contains(err.Error(), silent) {
+			t.Errorf("findCluster returned %t and the error %v, want false and an error that names %s", found, err, silent)
+		}
+	})
 }
 
 // With --not-leader redirect and TLS, a follower replies with the https:// URL of the leader, which is on another host.
