@@ -83,6 +83,8 @@ const (
 	snapshotBytesDefault   = 64 << 20
 )
 
+const smallLabLimits = "sessions=40,backlog=4096"
+
 // dataParent contains the default data directories.
 const dataParent = "raftd-data"
 
@@ -173,6 +175,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.notLeader, "not-leader", "forward", "how a follower handles a write: `forward` it to the leader, or redirect the client")
 	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; requires a build with -tags lab")
 	flags.StringVar(&o.labLimitList, "lab-limits", "", "with --lab: `name=value,...` to replace the limits sessions (remembered idempotency keys; the same on all nodes), backlog (bytes), requests, watches, connections and disk (bytes)")
+	hasSmallLimits := flags.Bool("lab-small-limits", false, "short for --lab-limits "+smallLabLimits)
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for peer connections")
 	flags.StringVar(&o.logFormat, "log", "text", "log `format`: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "minimum log `level`: debug, info, warn or error")
@@ -191,6 +194,9 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 		return o, misused("--%s is empty: give it a value, or remove the flag", name)
 	}
 	o.useImageDefaults(flags)
+	if *hasSmallLimits && o.labLimitList == "" {
+		o.labLimitList = smallLabLimits
+	}
 
 	o.logGrows = true
 	flags.Visit(func(f *flag.Flag) {
